@@ -322,6 +322,9 @@ type CompensateExecution = command.CompensateExecution
 // CompensationFailed is [command.CompensationFailed].
 const CompensationFailed = command.CompensationFailed
 
+// CompensationSelection is [command.CompensationSelection].
+const CompensationSelection = command.CompensationSelection
+
 // CompensationsLeft is [command.CompensationsLeft].
 const CompensationsLeft = command.CompensationsLeft
 
@@ -2129,8 +2132,16 @@ const MaxStagedMessages = function.MaxStagedMessages
 // RejectsDelta is [function.RejectsDelta].
 func RejectsDelta(r *command.Rejection) bool { return function.RejectsDelta(r) }
 
+// DoubtRefusal is [repair.DoubtRefusal].
+func DoubtRefusal(id string, doubtful, run, discarded []uint32) string {
+	return repair.DoubtRefusal(id, doubtful, run, discarded)
+}
+
 // MaxUpgrades is [repair.MaxUpgrades].
 const MaxUpgrades = repair.MaxUpgrades
+
+// OpenExecutionAdvice is [repair.OpenExecutionAdvice].
+func OpenExecutionAdvice(id string) string { return repair.OpenExecutionAdvice(id) }
 
 // BrokenMessage is [trigger.BrokenMessage].
 func BrokenMessage(b []byte) string { return trigger.BrokenMessage(b) }
@@ -2392,9 +2403,6 @@ func DryRun(v view.View, past view.Past, b command.Body) (command.Result, error)
 	return view.DryRun(v, past, b)
 }
 
-// EarlierRoundsWarning is [view.EarlierRoundsWarning].
-func EarlierRoundsWarning(n int) string { return view.EarlierRoundsWarning(n) }
-
 // EntityCallInfo is [view.EntityCallInfo].
 type EntityCallInfo = view.EntityCallInfo
 
@@ -2570,6 +2578,9 @@ type Unplanned = view.Unplanned
 
 // UnreadMessage is [view.UnreadMessage].
 type UnreadMessage = view.UnreadMessage
+
+// ValidWorkWarning is [view.ValidWorkWarning].
+func ValidWorkWarning(earlier, others int) string { return view.ValidWorkWarning(earlier, others) }
 
 // View is [view.View].
 type View = view.View

@@ -70,6 +70,19 @@ func TestCompensateWarnsBeforeItUndoesEarlierRounds(t *testing.T) {
 	d.want(0, undo+"2", "running 1 compensation", "2       run      yes            refund_month  {", "1       discard  yes            refund_month  {")
 	wantRefunds(1)
 
+	d.document("execution start subscription")
+	wantRefunds(1)
+	for _, flags := range []string{"--run 0", "--run=", "--run 1 --dismiss 1", "--run 1 --discard-earlier-rounds", "--dismiss 1 --undo 1", "--run 1 $executionId"} {
+		d.want(cli.ExitUsage, compensate+" "+flags)
+	}
+	d.want(cli.ExitRefused, compensate+" --run 1,3 --dry-run", "does not list compensation 3")
+	d.want(0, compensate+" --run 2 --dry-run", "would run 1 compensation", "2       run ", "1       keep ")
+	d.want(0, compensate+" --run 2", "running 1 compensation")
+	wantRefunds(1)
+	d.want(cli.ExitRefused, compensate+" --run 2", "The listed numbers are 1")
+	d.want(0, compensate+" --dismiss 1", "dismissed 1 compensation")
+	wantRefunds(0)
+
 	d.until("definition list", "undecided")
 	d.document("execution start undecided")
 	d.until("execution list 'stalled = true'", "undecided")

@@ -310,8 +310,8 @@ var workAlerts = []alert{{
 	summary: "A compensation failed permanently in the last hour.",
 	meaning: "The effect of a step, such as a payment, was not undone. The alert resolves after an hour even if nobody has acted.",
 	check:   "Run `pawl execution list 'failedCompensations > 0'`. The output of each execution lists the [failures](compensation.md#failed-compensations) under `pawl.failed_compensations`.",
-	fix: "Fix the cause, and run `pawl execution compensate ID`. The compensations keep their idempotency keys. " +
-		"If the function uses `continue_with`, first decide whether to undo its [earlier rounds](compensation.md#earlier-rounds).",
+	fix: "Fix the cause, and list the compensations with `pawl execution compensate ID --dry-run`. " +
+		"Repeat each with `--run NUMBER`, which keeps its idempotency key, or remove it with `--dismiss NUMBER`.",
 }}
 
 var securityAlerts = []alert{{

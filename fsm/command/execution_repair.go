@@ -224,6 +224,9 @@ func (c *UpgradeExecution) validate() *Rejection {
 	return nil
 }
 
+// CompensationSelection is the State version from which an operator can run or dismiss single compensations.
+const CompensationSelection = Version19
+
 // CompensateExecution runs the compensations of a finished execution that have failed or did not run. A failed one
 // keeps its idempotency key. The execution then ends with its earlier status, and starts no failure workflow.
 // Result.Version is the number of these compensations.
@@ -235,9 +238,25 @@ type CompensateExecution struct {
 	DiscardEarlierRounds bool
 	// Undo lists exceptions to DiscardEarlierRounds, by RemainingCompensation.Number.
 	Undo []uint32
+	// Run and Dismiss limit the command to the compensations with these numbers. Dismiss deletes them without running
+	// them. Without Run, the execution does not run again, and may still be open.
+	Run, Dismiss []uint32
+}
+
+// Selects reports whether the command applies only to the compensations in Run and Dismiss.
+func (c *CompensateExecution) Selects() bool { return len(c.Run)+len(c.Dismiss) > 0 }
+
+func (c *CompensateExecution) auditAction() string {
+	if len(c.Dismiss) > 0 {
+		return "execution.compensate.dismiss"
+	}
+	return "execution.compensate"
 }
 
 func (c *CompensateExecution) feature() *Feature {
+	if c.Selects() {
+		return FeatureCompensationSelection
+	}
 	if c.Build != "" || c.DiscardEarlierRounds {
 		return FeatureRepairs
 	}
@@ -253,19 +272,40 @@ func (c *CompensateExecution) fields(f *store.Codec) {
 	store.Str(f, 170, &c.Build)
 	f.Flag(171, &c.DiscardEarlierRounds)
 	store.Each(f, 172, &c.Undo, store.Num)
+	store.Each(f, 173, &c.Run, store.Num)
+	store.Each(f, 174, &c.Dismiss, store.Num)
 }
 
 func (c *CompensateExecution) validate() *Rejection {
 	switch {
 	case len(c.Undo) > 0 && !c.DiscardEarlierRounds:
 		return BadField("undo", "needs discardEarlierRounds, because all compensations run without it")
-	case len(c.Undo) > MaxListedCompensations || slices.Contains(c.Undo, 0):
-		return BadField("undo", Join("must have at most ", Itoa(MaxListedCompensations), " numbers, each above 0"))
+	case c.Selects() && c.DiscardEarlierRounds:
+		return BadField("discardEarlierRounds", "cannot be combined with run or dismiss")
+	case c.Selects() && len(c.Run) == 0 && c.Build != "":
+		return BadField("build", "needs run, because a dismissal runs no code")
 	}
-	return FirstRejection(checkExec("execution", c.Exec), checkOptionalBuild(c.Build))
+	return FirstRejection(checkNumbers("undo", c.Undo), checkNumbers("run", c.Run), checkNumbers("dismiss", c.Dismiss), c.checkOverlap(),
+		checkExec("execution", c.Exec), checkOptionalBuild(c.Build))
 }
 
-// MaxListedCompensations limits CompensateExecution.Undo and the list that View.RemainingCompensations returns.
+func checkNumbers(field string, numbers []uint32) *Rejection {
+	if len(numbers) > MaxListedCompensations || slices.Contains(numbers, 0) {
+		return BadField(field, Join("must have at most ", Itoa(MaxListedCompensations), " numbers, each above 0"))
+	}
+	return nil
+}
+
+func (c *CompensateExecution) checkOverlap() *Rejection {
+	for _, n := range c.Dismiss[:min(len(c.Dismiss), MaxListedCompensations)] {
+		if slices.Contains(c.Run, n) {
+			return BadField("dismiss", "compensation ", Itoa(int64(n)), " is also in run; name it in only one of them")
+		}
+	}
+	return nil
+}
+
+// MaxListedCompensations limits each list of numbers in CompensateExecution, and the list that View.RemainingCompensations returns.
 const MaxListedCompensations = 1000
 
 // Confirmation holds the options with which a retry, rerun, restart or upgrade accepts its plan.

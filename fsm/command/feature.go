@@ -108,6 +108,9 @@ var FeatureBuilds = &Feature{Builds, "builds are unavailable until all nodes are
 // FeatureRepairs covers repair plans, parked calls, step keys and strict functions.
 var FeatureRepairs = &Feature{Repairs, "repair plans, parking, step keys and strict functions are unavailable until all nodes are upgraded"}
 
+// FeatureCompensationSelection covers CompensateExecution.Run and Dismiss.
+var FeatureCompensationSelection = &Feature{CompensationSelection, "single compensations can be run or dismissed only after all nodes are upgraded"}
+
 var featureDispatchPause = &Feature{KeysSurviveRestores, "all queues can be paused at once only after all nodes are upgraded"}
 
 var featureInlineSteps = &Feature{InlineSteps, "inline steps are unavailable until all nodes are upgraded"}

@@ -90,7 +90,7 @@ var Table = [...]Declaration{
 	93: {empty[SetClusterSize], FeatureResize, urgent, NoGrowth, NoTasks, NotMasked, notAudited},
 	94: {empty[SetTracing], FeatureTracing, urgent, NoGrowth, NoTasks, NotMasked, notAudited},
 	95: {empty[MarkSpansSent], FeatureTracing, urgent, NoGrowth, NoTasks, NotMasked, notAudited},
-	96: {empty[CompensateExecution], FeatureByFields, urgent, ReopensWork, NoTasks, NotMasked, Audit{OfExecution, "execution.compensate"}},
+	96: {empty[CompensateExecution], FeatureByFields, urgent, ReopensWork, NoTasks, NotMasked, Audit{OfExecution, ActionByFields}},
 
 	100: {empty[RequireKey], FeatureAccess, urgent, NoGrowth, NoTasks, NotMasked, Audit{OfAccess, "key.require"}},
 	101: {empty[SetAccessMode], FeatureAccess, urgent, NoGrowth, NoTasks, NotMasked, Audit{OfAccess, "mode.set"}},

@@ -37,7 +37,9 @@ func TestCompensateOnAnotherBuild(t *testing.T) {
 		w.must(&command.DeleteBuild{Build: "shop/1"})
 		advice := "pawl execution compensate " + f.id.String() + " --build shop/2"
 		wantRejected(t, w.do(&command.CompensateExecution{Exec: f.id}), command.Conflict, advice)
-		wantRejected(t, w.do(&command.UpgradeExecution{Exec: f.id, Build: "shop/2"}), command.Conflict, advice)
+		wantRejected(t, w.do(&command.CompensateExecution{Exec: f.id, Run: []uint32{1}}), command.Conflict, "repeat the command with `--build shop/2`")
+		wantRejected(t, w.do(&command.CompensateExecution{Exec: f.id, DiscardEarlierRounds: true}), command.Conflict, "repeat the command with `--build shop/2`")
+		wantRejected(t, w.do(&command.UpgradeExecution{Exec: f.id, Build: "shop/2"}), command.Conflict, advice+" --run NUMBERS")
 		w.must(buildWith("shop/3", "f.v1"))
 		wantRejected(t, w.do(&command.CompensateExecution{Exec: f.id, Build: "shop/3"}), command.Conflict, `compensation "undo"`)
 		w.must(&command.CompensateExecution{Exec: f.id, Build: "shop/2"})

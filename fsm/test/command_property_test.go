@@ -98,7 +98,7 @@ func declarationProblems(d command.Declaration) (problems []string) {
 	if scope == 0 || (action == "") != (scope == command.OfNothing || scope == command.OfSender) {
 		problems = append(problems, "audit is incomplete")
 	}
-	intervenes := (strings.HasPrefix(action, "execution.") || strings.HasPrefix(action, "task.")) &&
+	intervenes := (scope == command.OfExecution || strings.HasPrefix(action, "execution.") || strings.HasPrefix(action, "task.")) &&
 		!implements[*command.DeleteExecution](b) && !implements[*command.Decide](b)
 	_, describes := flow.OperationOf(apply.NewState(0), b)
 	if describes != intervenes {

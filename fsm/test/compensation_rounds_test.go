@@ -9,6 +9,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/internal/state"
 	"github.com/pawlhq/pawl/fsm/internal/view"
 )
 
@@ -42,13 +43,6 @@ func TestStrictFunctionMustChooseWhetherEarlierRoundsAreFinal(t *testing.T) {
 func TestCompensateCanLeaveEarlierRoundsInEffect(t *testing.T) {
 	fail := func(f scriptedSaga) { f.report(command.AdvanceFunction{Then: command.ThenFail}) }
 	terminate := func(f scriptedSaga) { f.must(&command.TerminateExecution{Exec: f.id}) }
-	restart := func(f scriptedSaga) {
-		terminate(f)
-		f.must(&command.RestartExecution{Exec: f.id})
-		f.resume()
-		f.report(command.AdvanceFunction{Then: command.ThenReturn})
-		f.archiveAndLoad()
-	}
 	for name, c := range map[string]struct {
 		choice command.OnContinue
 		end    func(scriptedSaga)
@@ -57,9 +51,7 @@ func TestCompensateCanLeaveEarlierRoundsInEffect(t *testing.T) {
 		"refunded":            {command.HoldCompensations, func(f scriptedSaga) { fail(f); f.wantUndone("mar") }, nil},
 		"refund failed":       {command.HoldCompensations, func(f scriptedSaga) { fail(f); f.failUndo() }, []string{"mar"}},
 		"terminated":          {command.HoldCompensations, terminate, []string{"mar"}},
-		"restarted":           {command.HoldCompensations, restart, []string{"mar"}},
 		"kept and terminated": {command.KeepCompensations, terminate, []string{"mar"}},
-		"kept and restarted":  {command.KeepCompensations, restart, []string{"mar"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newSubscription(t, c.choice)
@@ -98,7 +90,7 @@ func TestRefusedRetryDoesNotAdviseUndoingEarlierRounds(t *testing.T) {
 	f.report(command.AdvanceFunction{Then: command.ThenFail})
 	refund := f.mustPoll("undo")
 	f.must(&command.FailTask{Task: refund.Task, Lease: refund.Lease, Terminal: true})
-	wantRejected(t, f.do(&command.RetryExecution{Exec: f.id}), command.Conflict, "--discard-earlier-rounds")
+	wantRejected(t, f.do(&command.RetryExecution{Exec: f.id}), command.Conflict, "--dismiss NUMBERS")
 	if warning, err := view.RerunWarning(view.Snapshot(f.a), nil, &command.RerunExecution{Exec: f.id, Task: refund.Task}); err != nil || !strings.Contains(warning, "2 compensations of earlier rounds") {
 		t.Errorf("rerun from the failed refund: got the warning %q and %v, want one about the earlier rounds", warning, err)
 	}
@@ -228,7 +220,7 @@ func TestFunctionThatAnOlderVersionHasRestartedIsNotAdvisedToDiscardItsRefund(t 
 	f.play("pay!")
 	f.report(command.AdvanceFunction{Then: command.ThenFail})
 	f.wantUndone("pay")
-	wantRejected(t, f.do(&command.RetryExecution{Exec: f.id}), command.Conflict, "finish that with `pawl execution compensate`")
+	wantRejected(t, f.do(&command.RetryExecution{Exec: f.id}), command.Conflict, "--run NUMBERS")
 	f.must(&command.CompensateExecution{Exec: f.id})
 	f.wantUndone("pay")
 	f.must(&command.RestartExecution{Exec: f.id})
@@ -283,9 +275,9 @@ func TestOperatorCanUndoOneCompensationOfTheEarlierRounds(t *testing.T) {
 	f.must(&command.TerminateExecution{Exec: f.id})
 	f.archiveAndLoad()
 	want := []view.RemainingCompensation{
-		{Number: 3, Name: "undo", Input: []byte(`{"id":"mar"}`)},
-		{Number: 2, Name: "undo", Input: []byte(`{"id":"feb"}`), EarlierRound: true},
-		{Number: 1, Name: "undo", Input: []byte(`{"id":"jan"}`), EarlierRound: true},
+		{Number: 3, Name: "undo", Input: []byte(`{"id":"mar"}`), Reason: "not run: the execution was terminated"},
+		{Number: 2, Name: "undo", Input: []byte(`{"id":"feb"}`), EarlierRound: true, Reason: state.HeldCompensationReason},
+		{Number: 1, Name: "undo", Input: []byte(`{"id":"jan"}`), EarlierRound: true, Reason: state.HeldCompensationReason},
 	}
 	if diff := cmp.Diff(view.Snapshot(f.a).RemainingCompensations(f.id), want); diff != "" {
 		t.Fatalf("the compensations differ (-got +want):\n%s", diff)

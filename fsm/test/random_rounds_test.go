@@ -27,7 +27,7 @@ func TestRandomRepairsOfRounds(t *testing.T) {
 		t.Run(fmt.Sprint(n), func(t *testing.T) { newBilling(t, n, seen).run() })
 	}
 	t.Logf("%d runs: seen %v", runs, seen)
-	for _, event := range []string{"discard", "selected refund", "refused restart", "refund of a finished month", "confirmed repeat"} {
+	for _, event := range []string{"discard", "selected refund", "dismissal", "refused restart", "refund of a finished month", "confirmed repeat"} {
 		if seen[event] == 0 && runs >= 120 {
 			t.Errorf("no history had a %s", event)
 		}
@@ -215,8 +215,10 @@ func (b *billing) operate(mustRun bool) bool {
 		return b.repair(fromCall, true)
 	case 6:
 		return b.repair(&command.RerunExecution{Exec: b.id, WorkflowInput: input}, true)
-	case 7, 8, 9:
+	case 7, 8:
 		b.compensateLeft(true)
+	case 9:
+		b.resolveSome()
 	default:
 		b.compensateLeft(false)
 	}
@@ -266,8 +268,9 @@ func (b *billing) restart(plan *types.RepairPlan, hasInput bool) {
 
 func (b *billing) compensateLeft(discard bool) {
 	c := &command.CompensateExecution{Exec: b.id, DiscardEarlierRounds: discard}
-	for _, listed := range view.Snapshot(b.a).RemainingCompensations(b.id) {
-		if discard && listed.EarlierRound && b.r.IntN(4) == 0 {
+	before := view.Snapshot(b.a).RemainingCompensations(b.id)
+	for _, listed := range before {
+		if discard && (listed.EarlierRound || listed.InDoubt) && b.r.IntN(4) == 0 {
 			c.Undo, b.charges[chargeIndex(listed.Input)].selected = append(c.Undo, listed.Number), true
 			b.seen["selected refund"]++
 		}
@@ -277,6 +280,42 @@ func (b *billing) compensateLeft(discard bool) {
 	b.t.Logf("compensate, discard %t: warning %q, rejection %v", discard, warning, rej)
 	if rej == nil && discard {
 		b.seen["discard"]++
+		for _, l := range before {
+			if charge := b.charges[chargeIndex(l.Input)]; charge.listed && !charge.old && !l.EarlierRound && !charge.selected {
+				b.t.Fatalf("compensation %d runs although it precedes a restart, and the operator has not named it", l.Number)
+			}
+		}
 	}
 	b.refund(func(*monthlyCharge) bool { return !discard && warning != "" })
+}
+
+// resolveSome runs or dismisses random compensations, and checks that the others stay listed under their numbers.
+func (b *billing) resolveSome() {
+	c, kept := &command.CompensateExecution{Exec: b.id}, map[uint32]string{}
+	named := map[*monthlyCharge]bool{}
+	for _, l := range view.Snapshot(b.a).RemainingCompensations(b.id) {
+		switch b.r.IntN(3) {
+		case 0:
+			c.Run, named[b.charges[chargeIndex(l.Input)]] = append(c.Run, l.Number), true
+		case 1:
+			c.Dismiss = append(c.Dismiss, l.Number)
+			b.seen["dismissal"]++
+		default:
+			kept[l.Number] = string(l.Input)
+		}
+	}
+	if !c.Selects() {
+		return
+	}
+	b.t.Logf("run %v, dismiss %v", c.Run, c.Dismiss)
+	b.must(c)
+	b.refund(func(charge *monthlyCharge) bool { return named[charge] })
+	for _, l := range view.Snapshot(b.a).RemainingCompensations(b.id) {
+		if kept[l.Number] == string(l.Input) {
+			delete(kept, l.Number)
+		}
+	}
+	if len(kept) > 0 {
+		b.t.Fatalf("the compensations %v are no longer listed, although the command has not named them", kept)
+	}
 }

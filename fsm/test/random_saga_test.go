@@ -154,8 +154,16 @@ func (c *chaos) startFailingSaga() {
 }
 
 func (c *chaos) compensateCommand() command.Body {
-	return &command.CompensateExecution{Exec: c.pick(func(e *state.Execution) bool { return e.Status.Terminal() && e.FailedCompensations() > 0 }),
-		DiscardEarlierRounds: c.index%2 == 0 && c.a.Since(flow.EarlierRoundsNeedAChoice)}
+	body := &command.CompensateExecution{Exec: c.pick(func(e *state.Execution) bool { return e.Status.Terminal() && e.FailedCompensations() > 0 })}
+	if listed := view.Snapshot(c.a).RemainingCompensations(body.Exec); c.index%3 == 0 && len(listed) > 0 && c.a.Since(command.CompensationSelection) {
+		body.Run = []uint32{listed[len(listed)-1].Number}
+		if len(listed) > 1 {
+			body.Dismiss = []uint32{listed[0].Number}
+		}
+		return body
+	}
+	body.DiscardEarlierRounds = c.index%2 == 0 && c.a.Since(flow.EarlierRoundsNeedAChoice)
+	return body
 }
 
 // checkSagas compares the compensations of each failed execution with the tasks that readers see.

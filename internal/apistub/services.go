@@ -1210,110 +1210,113 @@ func (UnimplementedTaskServiceHandler) ResolveParked(context.Context, *v1.Resolv
 
 // The full name of ExecutionService, and the URL paths of its RPCs.
 const (
-	ExecutionServiceName                    = "pawl.api.v1.ExecutionService"
-	ExecutionServiceStartProcedure          = "/pawl.api.v1.ExecutionService/Start"
-	ExecutionServiceGetProcedure            = "/pawl.api.v1.ExecutionService/Get"
-	ExecutionServiceFindProcedure           = "/pawl.api.v1.ExecutionService/Find"
-	ExecutionServiceListProcedure           = "/pawl.api.v1.ExecutionService/List"
-	ExecutionServiceStartAndWaitProcedure   = "/pawl.api.v1.ExecutionService/StartAndWait"
-	ExecutionServiceWaitProcedure           = "/pawl.api.v1.ExecutionService/Wait"
-	ExecutionServiceExportProcedure         = "/pawl.api.v1.ExecutionService/Export"
-	ExecutionServiceWatchProcedure          = "/pawl.api.v1.ExecutionService/Watch"
-	ExecutionServiceStreamProcedure         = "/pawl.api.v1.ExecutionService/Stream"
-	ExecutionServiceSignalProcedure         = "/pawl.api.v1.ExecutionService/Signal"
-	ExecutionServicePushMessageProcedure    = "/pawl.api.v1.ExecutionService/PushMessage"
-	ExecutionServicePauseProcedure          = "/pawl.api.v1.ExecutionService/Pause"
-	ExecutionServiceResumeProcedure         = "/pawl.api.v1.ExecutionService/Resume"
-	ExecutionServiceTerminateProcedure      = "/pawl.api.v1.ExecutionService/Terminate"
-	ExecutionServiceCancelProcedure         = "/pawl.api.v1.ExecutionService/Cancel"
-	ExecutionServiceCompensateProcedure     = "/pawl.api.v1.ExecutionService/Compensate"
-	ExecutionServiceRestartProcedure        = "/pawl.api.v1.ExecutionService/Restart"
-	ExecutionServiceRetryProcedure          = "/pawl.api.v1.ExecutionService/Retry"
-	ExecutionServiceRerunProcedure          = "/pawl.api.v1.ExecutionService/Rerun"
-	ExecutionServiceSkipProcedure           = "/pawl.api.v1.ExecutionService/Skip"
-	ExecutionServiceJumpProcedure           = "/pawl.api.v1.ExecutionService/Jump"
-	ExecutionServiceUpgradeProcedure        = "/pawl.api.v1.ExecutionService/Upgrade"
-	ExecutionServiceSetVariablesProcedure   = "/pawl.api.v1.ExecutionService/SetVariables"
-	ExecutionServiceResetCallbacksProcedure = "/pawl.api.v1.ExecutionService/ResetCallbacks"
-	ExecutionServiceDecideProcedure         = "/pawl.api.v1.ExecutionService/Decide"
-	ExecutionServiceDeleteProcedure         = "/pawl.api.v1.ExecutionService/Delete"
-	ExecutionServiceDeleteTreeProcedure     = "/pawl.api.v1.ExecutionService/DeleteTree"
-	ExecutionServiceBulkProcedure           = "/pawl.api.v1.ExecutionService/Bulk"
-	ExecutionServiceExplainProcedure        = "/pawl.api.v1.ExecutionService/Explain"
-	ExecutionServiceInspectProcedure        = "/pawl.api.v1.ExecutionService/Inspect"
-	ExecutionServiceSessionProcedure        = "/pawl.api.v1.ExecutionService/Session"
+	ExecutionServiceName                          = "pawl.api.v1.ExecutionService"
+	ExecutionServiceStartProcedure                = "/pawl.api.v1.ExecutionService/Start"
+	ExecutionServiceGetProcedure                  = "/pawl.api.v1.ExecutionService/Get"
+	ExecutionServiceFindProcedure                 = "/pawl.api.v1.ExecutionService/Find"
+	ExecutionServiceListProcedure                 = "/pawl.api.v1.ExecutionService/List"
+	ExecutionServiceStartAndWaitProcedure         = "/pawl.api.v1.ExecutionService/StartAndWait"
+	ExecutionServiceWaitProcedure                 = "/pawl.api.v1.ExecutionService/Wait"
+	ExecutionServiceExportProcedure               = "/pawl.api.v1.ExecutionService/Export"
+	ExecutionServiceWatchProcedure                = "/pawl.api.v1.ExecutionService/Watch"
+	ExecutionServiceStreamProcedure               = "/pawl.api.v1.ExecutionService/Stream"
+	ExecutionServiceSignalProcedure               = "/pawl.api.v1.ExecutionService/Signal"
+	ExecutionServicePushMessageProcedure          = "/pawl.api.v1.ExecutionService/PushMessage"
+	ExecutionServicePauseProcedure                = "/pawl.api.v1.ExecutionService/Pause"
+	ExecutionServiceResumeProcedure               = "/pawl.api.v1.ExecutionService/Resume"
+	ExecutionServiceTerminateProcedure            = "/pawl.api.v1.ExecutionService/Terminate"
+	ExecutionServiceCancelProcedure               = "/pawl.api.v1.ExecutionService/Cancel"
+	ExecutionServiceCompensateProcedure           = "/pawl.api.v1.ExecutionService/Compensate"
+	ExecutionServiceResolveCompensationsProcedure = "/pawl.api.v1.ExecutionService/ResolveCompensations"
+	ExecutionServiceRestartProcedure              = "/pawl.api.v1.ExecutionService/Restart"
+	ExecutionServiceRetryProcedure                = "/pawl.api.v1.ExecutionService/Retry"
+	ExecutionServiceRerunProcedure                = "/pawl.api.v1.ExecutionService/Rerun"
+	ExecutionServiceSkipProcedure                 = "/pawl.api.v1.ExecutionService/Skip"
+	ExecutionServiceJumpProcedure                 = "/pawl.api.v1.ExecutionService/Jump"
+	ExecutionServiceUpgradeProcedure              = "/pawl.api.v1.ExecutionService/Upgrade"
+	ExecutionServiceSetVariablesProcedure         = "/pawl.api.v1.ExecutionService/SetVariables"
+	ExecutionServiceResetCallbacksProcedure       = "/pawl.api.v1.ExecutionService/ResetCallbacks"
+	ExecutionServiceDecideProcedure               = "/pawl.api.v1.ExecutionService/Decide"
+	ExecutionServiceDeleteProcedure               = "/pawl.api.v1.ExecutionService/Delete"
+	ExecutionServiceDeleteTreeProcedure           = "/pawl.api.v1.ExecutionService/DeleteTree"
+	ExecutionServiceBulkProcedure                 = "/pawl.api.v1.ExecutionService/Bulk"
+	ExecutionServiceExplainProcedure              = "/pawl.api.v1.ExecutionService/Explain"
+	ExecutionServiceInspectProcedure              = "/pawl.api.v1.ExecutionService/Inspect"
+	ExecutionServiceSessionProcedure              = "/pawl.api.v1.ExecutionService/Session"
 )
 
 // NewExecutionServiceClient returns a client of pawl.api.v1.ExecutionService.
 func NewExecutionServiceClient(httpClient connect.HTTPClient, baseURL string, options ...connect.ClientOption) apiv1client.ExecutionServiceClient {
 	b := newClientBuilder(v1.File_pawl_api_v1_execution_proto.Services().ByName("ExecutionService"), httpClient, baseURL, options)
 	return &executionServiceClient{
-		rpcStart:          b.unary("Start", connect.IdempotencyUnknown, (*v1.StartExecutionResponse)(nil)),
-		rpcGet:            b.unary("Get", connect.IdempotencyNoSideEffects, (*v1.GetExecutionResponse)(nil)),
-		rpcFind:           b.unary("Find", connect.IdempotencyNoSideEffects, (*v1.FindExecutionResponse)(nil)),
-		rpcList:           b.unary("List", connect.IdempotencyNoSideEffects, (*v1.ListExecutionsResponse)(nil)),
-		rpcStartAndWait:   b.unary("StartAndWait", connect.IdempotencyUnknown, (*v1.StartAndWaitResponse)(nil)),
-		rpcWait:           b.unary("Wait", connect.IdempotencyNoSideEffects, (*v1.WaitExecutionResponse)(nil)),
-		rpcExport:         connect.NewClient[v1.ExportExecutionsRequest, v1.ExportExecutionsResponse](b.stream("Export", connect.IdempotencyUnknown)),
-		rpcWatch:          connect.NewClient[v1.WatchExecutionRequest, v1.WatchExecutionResponse](b.stream("Watch", connect.IdempotencyUnknown)),
-		rpcStream:         connect.NewClient[v1.StreamExecutionRequest, v1.StreamExecutionResponse](b.stream("Stream", connect.IdempotencyUnknown)),
-		rpcSignal:         b.unary("Signal", connect.IdempotencyUnknown, (*v1.SignalExecutionResponse)(nil)),
-		rpcPushMessage:    b.unary("PushMessage", connect.IdempotencyUnknown, (*v1.PushMessageResponse)(nil)),
-		rpcPause:          b.unary("Pause", connect.IdempotencyUnknown, (*v1.PauseExecutionResponse)(nil)),
-		rpcResume:         b.unary("Resume", connect.IdempotencyUnknown, (*v1.ResumeExecutionResponse)(nil)),
-		rpcTerminate:      b.unary("Terminate", connect.IdempotencyUnknown, (*v1.TerminateExecutionResponse)(nil)),
-		rpcCancel:         b.unary("Cancel", connect.IdempotencyUnknown, (*v1.CancelExecutionResponse)(nil)),
-		rpcCompensate:     b.unary("Compensate", connect.IdempotencyUnknown, (*v1.CompensateExecutionResponse)(nil)),
-		rpcRestart:        b.unary("Restart", connect.IdempotencyUnknown, (*v1.RestartExecutionResponse)(nil)),
-		rpcRetry:          b.unary("Retry", connect.IdempotencyUnknown, (*v1.RetryExecutionResponse)(nil)),
-		rpcRerun:          b.unary("Rerun", connect.IdempotencyUnknown, (*v1.RerunExecutionResponse)(nil)),
-		rpcSkip:           b.unary("Skip", connect.IdempotencyUnknown, (*v1.SkipExecutionResponse)(nil)),
-		rpcJump:           b.unary("Jump", connect.IdempotencyUnknown, (*v1.JumpExecutionResponse)(nil)),
-		rpcUpgrade:        b.unary("Upgrade", connect.IdempotencyUnknown, (*v1.UpgradeExecutionResponse)(nil)),
-		rpcSetVariables:   b.unary("SetVariables", connect.IdempotencyUnknown, (*v1.SetExecutionVariablesResponse)(nil)),
-		rpcResetCallbacks: b.unary("ResetCallbacks", connect.IdempotencyUnknown, (*v1.ResetExecutionCallbacksResponse)(nil)),
-		rpcDecide:         b.unary("Decide", connect.IdempotencyUnknown, (*v1.DecideExecutionResponse)(nil)),
-		rpcDelete:         b.unary("Delete", connect.IdempotencyUnknown, (*v1.DeleteExecutionResponse)(nil)),
-		rpcDeleteTree:     b.unary("DeleteTree", connect.IdempotencyUnknown, (*v1.DeleteExecutionTreeResponse)(nil)),
-		rpcBulk:           b.unary("Bulk", connect.IdempotencyUnknown, (*v1.BulkExecutionsResponse)(nil)),
-		rpcExplain:        b.unary("Explain", connect.IdempotencyNoSideEffects, (*v1.ExplainExecutionResponse)(nil)),
-		rpcInspect:        b.unary("Inspect", connect.IdempotencyNoSideEffects, (*v1.InspectExecutionResponse)(nil)),
-		rpcSession:        connect.NewClient[v1.SessionRequest, v1.SessionResponse](b.stream("Session", connect.IdempotencyUnknown)),
+		rpcStart:                b.unary("Start", connect.IdempotencyUnknown, (*v1.StartExecutionResponse)(nil)),
+		rpcGet:                  b.unary("Get", connect.IdempotencyNoSideEffects, (*v1.GetExecutionResponse)(nil)),
+		rpcFind:                 b.unary("Find", connect.IdempotencyNoSideEffects, (*v1.FindExecutionResponse)(nil)),
+		rpcList:                 b.unary("List", connect.IdempotencyNoSideEffects, (*v1.ListExecutionsResponse)(nil)),
+		rpcStartAndWait:         b.unary("StartAndWait", connect.IdempotencyUnknown, (*v1.StartAndWaitResponse)(nil)),
+		rpcWait:                 b.unary("Wait", connect.IdempotencyNoSideEffects, (*v1.WaitExecutionResponse)(nil)),
+		rpcExport:               connect.NewClient[v1.ExportExecutionsRequest, v1.ExportExecutionsResponse](b.stream("Export", connect.IdempotencyUnknown)),
+		rpcWatch:                connect.NewClient[v1.WatchExecutionRequest, v1.WatchExecutionResponse](b.stream("Watch", connect.IdempotencyUnknown)),
+		rpcStream:               connect.NewClient[v1.StreamExecutionRequest, v1.StreamExecutionResponse](b.stream("Stream", connect.IdempotencyUnknown)),
+		rpcSignal:               b.unary("Signal", connect.IdempotencyUnknown, (*v1.SignalExecutionResponse)(nil)),
+		rpcPushMessage:          b.unary("PushMessage", connect.IdempotencyUnknown, (*v1.PushMessageResponse)(nil)),
+		rpcPause:                b.unary("Pause", connect.IdempotencyUnknown, (*v1.PauseExecutionResponse)(nil)),
+		rpcResume:               b.unary("Resume", connect.IdempotencyUnknown, (*v1.ResumeExecutionResponse)(nil)),
+		rpcTerminate:            b.unary("Terminate", connect.IdempotencyUnknown, (*v1.TerminateExecutionResponse)(nil)),
+		rpcCancel:               b.unary("Cancel", connect.IdempotencyUnknown, (*v1.CancelExecutionResponse)(nil)),
+		rpcCompensate:           b.unary("Compensate", connect.IdempotencyUnknown, (*v1.CompensateExecutionResponse)(nil)),
+		rpcResolveCompensations: b.unary("ResolveCompensations", connect.IdempotencyUnknown, (*v1.ResolveCompensationsResponse)(nil)),
+		rpcRestart:              b.unary("Restart", connect.IdempotencyUnknown, (*v1.RestartExecutionResponse)(nil)),
+		rpcRetry:                b.unary("Retry", connect.IdempotencyUnknown, (*v1.RetryExecutionResponse)(nil)),
+		rpcRerun:                b.unary("Rerun", connect.IdempotencyUnknown, (*v1.RerunExecutionResponse)(nil)),
+		rpcSkip:                 b.unary("Skip", connect.IdempotencyUnknown, (*v1.SkipExecutionResponse)(nil)),
+		rpcJump:                 b.unary("Jump", connect.IdempotencyUnknown, (*v1.JumpExecutionResponse)(nil)),
+		rpcUpgrade:              b.unary("Upgrade", connect.IdempotencyUnknown, (*v1.UpgradeExecutionResponse)(nil)),
+		rpcSetVariables:         b.unary("SetVariables", connect.IdempotencyUnknown, (*v1.SetExecutionVariablesResponse)(nil)),
+		rpcResetCallbacks:       b.unary("ResetCallbacks", connect.IdempotencyUnknown, (*v1.ResetExecutionCallbacksResponse)(nil)),
+		rpcDecide:               b.unary("Decide", connect.IdempotencyUnknown, (*v1.DecideExecutionResponse)(nil)),
+		rpcDelete:               b.unary("Delete", connect.IdempotencyUnknown, (*v1.DeleteExecutionResponse)(nil)),
+		rpcDeleteTree:           b.unary("DeleteTree", connect.IdempotencyUnknown, (*v1.DeleteExecutionTreeResponse)(nil)),
+		rpcBulk:                 b.unary("Bulk", connect.IdempotencyUnknown, (*v1.BulkExecutionsResponse)(nil)),
+		rpcExplain:              b.unary("Explain", connect.IdempotencyNoSideEffects, (*v1.ExplainExecutionResponse)(nil)),
+		rpcInspect:              b.unary("Inspect", connect.IdempotencyNoSideEffects, (*v1.InspectExecutionResponse)(nil)),
+		rpcSession:              connect.NewClient[v1.SessionRequest, v1.SessionResponse](b.stream("Session", connect.IdempotencyUnknown)),
 	}
 }
 
 type executionServiceClient struct {
-	rpcStart          unaryClient
-	rpcGet            unaryClient
-	rpcFind           unaryClient
-	rpcList           unaryClient
-	rpcStartAndWait   unaryClient
-	rpcWait           unaryClient
-	rpcExport         *connect.Client[v1.ExportExecutionsRequest, v1.ExportExecutionsResponse]
-	rpcWatch          *connect.Client[v1.WatchExecutionRequest, v1.WatchExecutionResponse]
-	rpcStream         *connect.Client[v1.StreamExecutionRequest, v1.StreamExecutionResponse]
-	rpcSignal         unaryClient
-	rpcPushMessage    unaryClient
-	rpcPause          unaryClient
-	rpcResume         unaryClient
-	rpcTerminate      unaryClient
-	rpcCancel         unaryClient
-	rpcCompensate     unaryClient
-	rpcRestart        unaryClient
-	rpcRetry          unaryClient
-	rpcRerun          unaryClient
-	rpcSkip           unaryClient
-	rpcJump           unaryClient
-	rpcUpgrade        unaryClient
-	rpcSetVariables   unaryClient
-	rpcResetCallbacks unaryClient
-	rpcDecide         unaryClient
-	rpcDelete         unaryClient
-	rpcDeleteTree     unaryClient
-	rpcBulk           unaryClient
-	rpcExplain        unaryClient
-	rpcInspect        unaryClient
-	rpcSession        *connect.Client[v1.SessionRequest, v1.SessionResponse]
+	rpcStart                unaryClient
+	rpcGet                  unaryClient
+	rpcFind                 unaryClient
+	rpcList                 unaryClient
+	rpcStartAndWait         unaryClient
+	rpcWait                 unaryClient
+	rpcExport               *connect.Client[v1.ExportExecutionsRequest, v1.ExportExecutionsResponse]
+	rpcWatch                *connect.Client[v1.WatchExecutionRequest, v1.WatchExecutionResponse]
+	rpcStream               *connect.Client[v1.StreamExecutionRequest, v1.StreamExecutionResponse]
+	rpcSignal               unaryClient
+	rpcPushMessage          unaryClient
+	rpcPause                unaryClient
+	rpcResume               unaryClient
+	rpcTerminate            unaryClient
+	rpcCancel               unaryClient
+	rpcCompensate           unaryClient
+	rpcResolveCompensations unaryClient
+	rpcRestart              unaryClient
+	rpcRetry                unaryClient
+	rpcRerun                unaryClient
+	rpcSkip                 unaryClient
+	rpcJump                 unaryClient
+	rpcUpgrade              unaryClient
+	rpcSetVariables         unaryClient
+	rpcResetCallbacks       unaryClient
+	rpcDecide               unaryClient
+	rpcDelete               unaryClient
+	rpcDeleteTree           unaryClient
+	rpcBulk                 unaryClient
+	rpcExplain              unaryClient
+	rpcInspect              unaryClient
+	rpcSession              *connect.Client[v1.SessionRequest, v1.SessionResponse]
 }
 
 func (c *executionServiceClient) Start(ctx context.Context, req *v1.StartExecutionRequest) (*v1.StartExecutionResponse, error) {
@@ -1403,6 +1406,12 @@ func (c *executionServiceClient) Cancel(ctx context.Context, req *v1.CancelExecu
 func (c *executionServiceClient) Compensate(ctx context.Context, req *v1.CompensateExecutionRequest) (*v1.CompensateExecutionResponse, error) {
 	res, err := c.rpcCompensate.call(ctx, req)
 	typed, _ := res.(*v1.CompensateExecutionResponse)
+	return typed, err
+}
+
+func (c *executionServiceClient) ResolveCompensations(ctx context.Context, req *v1.ResolveCompensationsRequest) (*v1.ResolveCompensationsResponse, error) {
+	res, err := c.rpcResolveCompensations.call(ctx, req)
+	typed, _ := res.(*v1.ResolveCompensationsResponse)
 	return typed, err
 }
 
@@ -1512,6 +1521,7 @@ type ExecutionServiceHandler interface {
 	Terminate(context.Context, *v1.TerminateExecutionRequest) (*v1.TerminateExecutionResponse, error)
 	Cancel(context.Context, *v1.CancelExecutionRequest) (*v1.CancelExecutionResponse, error)
 	Compensate(context.Context, *v1.CompensateExecutionRequest) (*v1.CompensateExecutionResponse, error)
+	ResolveCompensations(context.Context, *v1.ResolveCompensationsRequest) (*v1.ResolveCompensationsResponse, error)
 	Restart(context.Context, *v1.RestartExecutionRequest) (*v1.RestartExecutionResponse, error)
 	Retry(context.Context, *v1.RetryExecutionRequest) (*v1.RetryExecutionResponse, error)
 	Rerun(context.Context, *v1.RerunExecutionRequest) (*v1.RerunExecutionResponse, error)
@@ -1573,6 +1583,9 @@ func NewExecutionServiceHandler(service ExecutionServiceHandler, options ...conn
 	})
 	h.addUnary("Compensate", connect.IdempotencyUnknown, (*v1.CompensateExecutionRequest)(nil), func(ctx context.Context, req proto.Message) (proto.Message, error) {
 		return service.Compensate(ctx, req.(*v1.CompensateExecutionRequest))
+	})
+	h.addUnary("ResolveCompensations", connect.IdempotencyUnknown, (*v1.ResolveCompensationsRequest)(nil), func(ctx context.Context, req proto.Message) (proto.Message, error) {
+		return service.ResolveCompensations(ctx, req.(*v1.ResolveCompensationsRequest))
 	})
 	h.addUnary("Restart", connect.IdempotencyUnknown, (*v1.RestartExecutionRequest)(nil), func(ctx context.Context, req proto.Message) (proto.Message, error) {
 		return service.Restart(ctx, req.(*v1.RestartExecutionRequest))
@@ -1685,6 +1698,10 @@ func (UnimplementedExecutionServiceHandler) Cancel(context.Context, *v1.CancelEx
 
 func (UnimplementedExecutionServiceHandler) Compensate(context.Context, *v1.CompensateExecutionRequest) (*v1.CompensateExecutionResponse, error) {
 	return nil, unimplemented("pawl.api.v1.ExecutionService.Compensate")
+}
+
+func (UnimplementedExecutionServiceHandler) ResolveCompensations(context.Context, *v1.ResolveCompensationsRequest) (*v1.ResolveCompensationsResponse, error) {
+	return nil, unimplemented("pawl.api.v1.ExecutionService.ResolveCompensations")
 }
 
 func (UnimplementedExecutionServiceHandler) Restart(context.Context, *v1.RestartExecutionRequest) (*v1.RestartExecutionResponse, error) {

@@ -59,6 +59,7 @@ ExecutionService/Restart {"executionId":"ID"}
 ExecutionService/Restart {"executionId":"CHILD"}
 ExecutionService/Cancel {"executionId":"ID"}
 ExecutionService/Compensate {"executionId":"ID"}
+ExecutionService/ResolveCompensations {"executionId":"ID","dismiss":[1]}
 FunctionService/Calls {"executionId":"ID"}
 ExecutionService/Retry {"executionId":"ID"}
 ExecutionService/Retry {"executionId":"ID","dryRun":true}

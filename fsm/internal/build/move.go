@@ -107,11 +107,14 @@ func CheckNotDeleted(s *state.State, c *state.Change, e *state.Execution) *comma
 func buildFlagAdvice(s *state.State, c *state.Change, e *state.Execution, app string) string {
 	a, exists := s.Applications.Get(app)
 	retry, isRetry := c.Body.(*command.RetryExecution)
+	compensate, isCompensate := c.Body.(*command.CompensateExecution)
 	switch {
 	case !exists, c.Op == state.OpReviveParent:
 		return ""
 	case LeavesDeleted(s, c, e):
 		return ", because --build replaces the build of only one application"
+	case isCompensate && (compensate.Selects() || compensate.DiscardEarlierRounds && s.Since(command.CompensationSelection)):
+		// Without its flags, the command would run all compensations.
 	case c.Op == state.OpCompensate, isRetry && !retry.ResumeSubworkflows && !retry.SelectsCalls():
 		return command.Join(", or run `pawl execution ", c.Op.String(), " ", c.ID.String(), " --build ", a.Current, "`")
 	}

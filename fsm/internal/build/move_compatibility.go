@@ -96,6 +96,9 @@ func (x *codeCheck) compensations(c *state.Change) *command.Rejection {
 		if k.Serial > needed && k.Serial < state.RunningCompensation {
 			continue
 		}
+		if saga := x.e.Saga; saga.Selective && k.Serial != state.RunningCompensation && !slices.Contains(saga.Selected, k.Serial) {
+			continue
+		}
 		if rej := x.compensation(&row); rej != nil {
 			return rej
 		}

@@ -40,7 +40,7 @@ type Execution struct {
 	EarlierRounds bool
 	// UndoStarted means that the server has started a compensation or a failure workflow.
 	UndoStarted bool
-	// FailedCompensations means that a compensation failed or did not run.
+	// FailedCompensations means that a compensation failed, did not run or was dismissed.
 	FailedCompensations bool
 	// Request means that the execution is a request, and RequestRead that its target has read it.
 	Request, RequestRead bool

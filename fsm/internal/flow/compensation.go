@@ -213,6 +213,7 @@ func CloseSaga(s *state.State, e *state.Execution) {
 	if x := e.Saga; e.Compensating() {
 		x.Status, x.Reason, x.Output, x.Repeats = 0, "", state.Data{}, 0
 		x.Fixed, x.Asked, x.Canceled, x.Repairing = false, false, false, false
+		x.Selective, x.Selected = false, nil
 		if x.Failed > 0 && !s.Since(command.FailedCompensationsAreKept) {
 			listFailedTasks(s, e)
 		}

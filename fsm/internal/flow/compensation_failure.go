@@ -12,7 +12,7 @@ import (
 )
 
 // A compensation that has failed or did not run leaves an effect behind. Its row stays until CompensateExecution has
-// run it successfully, and the execution counts it and lists it in its output.
+// run it successfully or dismissed it, and the execution counts it and lists it in its output.
 
 // FailedCompensationsKey is the output member that lists them.
 const FailedCompensationsKey = "pawl.failed_compensations"
@@ -144,3 +144,7 @@ func setFailureList(s *state.State, e *state.Execution, elements []byte) {
 func WithoutFailureList(output state.Data) state.Data {
 	return WithoutOutputMember(output, FailedCompensationsKey)
 }
+
+// HasDismissal reports whether an operator has dismissed a compensation of the last round of e. Its work may still be in
+// effect, although nothing lists it.
+func HasDismissal(e *state.Execution) bool { return e.Saga != nil && e.Saga.Dismissed }

@@ -213,13 +213,13 @@ func SettleUndoRow(s *state.State, child *state.Execution) {
 	if row, ok := s.Compensations.Get(p.CompensationKey(before.UndoRow)); ok {
 		p = s.Executions.Mut(s.Changing(p))
 		DropCompensation(s, p, p.CompensationKey(before.UndoRow), row)
-		relistFailures(s, p)
+		RelistFailures(s, p)
 		RecheckBarrier(s, p)
 	}
 }
 
-// relistFailures updates the count and the list of failed compensations after a row was deleted.
-func relistFailures(s *state.State, e *state.Execution) {
+// RelistFailures updates the count and the list of failed compensations after a row was deleted.
+func RelistFailures(s *state.State, e *state.Execution) {
 	if !e.Status.Terminal() {
 		CountFailedCompensations(s, e)
 		return

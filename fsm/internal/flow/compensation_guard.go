@@ -27,9 +27,10 @@ func RefusedByCompensation(s *state.State, e *state.Execution, operation string)
 
 func undoneRejection(s *state.State, e *state.Execution, operation string) *command.Rejection {
 	if HoldsOnlyEarlierRounds(s, e) {
-		advice := RestartLastRoundAdvice(e)
+		advice := RestartLastRoundAdvice(s, e)
 		if RefusedByAncestor(s, e) != nil {
-			advice = command.Join("only its parent can run it again, which repeats those rounds; to undo them first, run `pawl execution compensate ", e.ID.String(), "`")
+			advice = command.Join("only its parent can run it again, which repeats those rounds",
+				CompensateAdvice(s, e, "; to undo them first, run `pawl execution compensate ", e.ID.String(), "`"))
 		}
 		return command.Reject(command.Conflict, "cannot ", operation, ": the compensations of execution ", e.ID.String(),
 			" have undone its last round, and its earlier rounds are still in effect; ", advice)
@@ -40,7 +41,7 @@ func undoneRejection(s *state.State, e *state.Execution, operation string) *comm
 	if e.Saga != nil && e.Saga.Unresolved > 0 {
 		return command.Reject(command.Conflict, "cannot ", operation, ": execution ", e.ID.String(), " has started to undo its steps, and ",
 			state.Plural(int(e.Saga.Unresolved), "compensation", "compensations"),
-			" failed or did not run; finish that with `pawl execution compensate` before you rerun or restart it", EarlierRoundsAdvice(s, e))
+			" failed or did not run", CompensateAdvice(s, e, "; finish that with `pawl execution compensate`"), " before you rerun or restart it", EarlierRoundsAdvice(s, e))
 	}
 	round := ""
 	if e.Function != nil && e.Lineage().Round > 0 && s.Since(EarlierRoundsNeedAChoice) {
@@ -120,7 +121,7 @@ func PrepareRestart(s *state.State, e *state.Execution, newInput []byte) *comman
 	}
 	if n := e.FailedCompensations(); n > MaxCompensations {
 		return command.Reject(command.Conflict, "cannot run execution ", e.ID.String(), " again: it has ", command.Itoa(int64(n)), " failed or remaining compensations, and at most ",
-			command.Itoa(MaxCompensations), " are kept; run `pawl execution compensate` first", EarlierRoundsAdvice(s, e))
+			command.Itoa(MaxCompensations), " are kept", CompensateAdvice(s, e, "; run `pawl execution compensate` first"), EarlierRoundsAdvice(s, e))
 	}
 	e.Saga.Skipped = e.Saga.UnstartedRange(e.Status).UpTo
 	return nil

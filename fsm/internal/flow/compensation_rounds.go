@@ -13,9 +13,9 @@ import (
 // other function, the operator chooses when running CompensateExecution. So does one who has terminated a function
 // that keeps its compensations.
 //
-// A round ends when the function gets new input, from its code or from an operator. A restart repeats the same round,
-// so the compensations that it skips undo duplicates, and need no choice. Any other repair may or may not have repeated
-// a round, so an operator can also select single compensations.
+// A round ends when the function gets new input, from its code or from an operator. A restart runs the same round again,
+// but only an operator knows whether the code has then repeated its effects. The compensations that a restart keeps are
+// therefore in doubt, and the operator must name them.
 
 // EarlierRoundsNeedAChoice is the State version from which a restart marks these compensations, and errors mention them.
 const EarlierRoundsNeedAChoice = command.Version18
@@ -33,24 +33,54 @@ const (
 	// roundNotMarked means that the row belongs to an earlier round if its call does. That includes all rows from before
 	// a restart that preceded EarlierRoundsNeedAChoice, because any of them may.
 	roundNotMarked state.RoundOutcome = iota
-	// roundRepeated means that the function has started again with the same input, or that an operator has selected the row.
+	// roundRepeated means that the function has started again with the same input. Before
+	// command.CompensationSelection, it also has the meaning of roundSelected.
 	roundRepeated
 	// roundReplaced means that an operator has provided new input, which may or may not repeat the round's work.
 	roundReplaced
+	// roundRepeatedAndReplaced means that roundReplaced has followed roundRepeated.
+	roundRepeatedAndReplaced
+	// roundSelected means that CompensateExecution.Undo has named the row.
+	roundSelected
 )
 
 // OfEarlierRound reports whether a compensation of a function may undo work that no later round repeats.
 func OfEarlierRound(s *state.State, e *state.Execution, c state.CompensationRow) bool {
 	if c.Round != roundNotMarked {
-		return c.Round == roundReplaced
+		return c.Round == roundReplaced || c.Round == roundRepeatedAndReplaced
 	}
-	return c.Key.Serial <= e.Saga.Held || InEarlierRound(s, e, c.Call.Source)
+	return e.Function != nil && (c.Key.Serial <= e.Saga.Held || InEarlierRound(s, e, c.Call.Source))
 }
 
-// RemainingCompensations returns the compensations of a function that FailedCompensations counts, in the order in which
+// InDoubt reports whether a listed compensation precedes a restart or a rerun that may have repeated its work. That
+// work may be a duplicate, or may still be valid.
+func InDoubt(s *state.State, e *state.Execution, c state.CompensationRow) bool {
+	switch {
+	case !s.Since(command.CompensationSelection), c.Round == roundSelected:
+		return false
+	case e.Function != nil:
+		return c.Round == roundRepeated || c.Round == roundRepeatedAndReplaced || c.Orphan == state.PossibleDuplicate && c.Attempt == nil
+	case c.Attempt != nil: // a restart deletes all tasks
+		return !s.Tasks.Has(types.TaskID{Exec: e.ID, Serial: c.Attempt.Serial})
+	}
+	return c.Key.Serial <= e.Saga.Skipped
+}
+
+// PrecedesNewInput reports whether an operator has given the function new input since a compensation was recorded.
+func PrecedesNewInput(c state.CompensationRow) bool { return c.Round == roundReplaced }
+
+// RemainingCompensations returns the ListedCompensations of a function, and nil for a JSON workflow.
+func RemainingCompensations(s *state.State, e *state.Execution) []state.CompensationRow {
+	if e.Function == nil {
+		return nil
+	}
+	return ListedCompensations(s, e)
+}
+
+// ListedCompensations returns the compensations that FailedCompensations counts, in the order in which
 // CompensateExecution runs them.
-func RemainingCompensations(s *state.State, e *state.Execution) (rows []state.CompensationRow) {
-	if e.Function == nil || e.FailedCompensations() == 0 {
+func ListedCompensations(s *state.State, e *state.Execution) (rows []state.CompensationRow) {
+	if e.FailedCompensations() == 0 {
 		return nil
 	}
 	for _, r := range []state.CompensationRange{FailedCompensationRange(), e.Saga.UnstartedRange(e.Status)} {
@@ -77,9 +107,12 @@ func markRounds(s *state.State, e *state.Execution, hasNewInput bool) {
 	rows := RemainingCompensations(s, e)
 	s.Spend(len(rows))
 	for _, c := range rows {
-		if hasNewInput {
+		switch {
+		case hasNewInput && InDoubt(s, e, c):
+			markRow(s, c, roundRepeatedAndReplaced)
+		case hasNewInput:
 			markRow(s, c, roundReplaced)
-		} else if !OfEarlierRound(s, e, c) {
+		case !OfEarlierRound(s, e, c):
 			markRow(s, c, roundRepeated)
 		}
 	}
@@ -93,40 +126,13 @@ func noteUndoneRound(s *state.State, e *state.Execution, c state.CompensationRow
 	}
 }
 
-// DiscardEarlierRounds applies CompensateExecution.DiscardEarlierRounds and Undo.
-func DiscardEarlierRounds(s *state.State, c *state.Change) *command.Rejection {
-	body := c.Body.(*command.CompensateExecution)
-	if !body.DiscardEarlierRounds {
-		return nil
+// MarkSelected records that an operator wants a compensation to run, so that it does not count as undoing an earlier round.
+func MarkSelected(s *state.State, c state.CompensationRow) {
+	if s.Since(command.CompensationSelection) {
+		markRow(s, c, roundSelected)
+	} else {
+		markRow(s, c, roundRepeated)
 	}
-	e, rows := c.E, EarlierRoundRows(s, c.E)
-	s.Spend(len(rows) + len(body.Undo))
-	earlier, selected := map[uint32]bool{}, map[uint32]bool{}
-	for _, row := range rows {
-		earlier[row.Key.Serial] = true
-	}
-	for _, number := range body.Undo {
-		if selected[number] = true; !earlier[number] {
-			return command.Reject(command.Conflict, "undo: execution ", e.ID.String(), " has no compensation ", command.Itoa(int64(number)),
-				" of an earlier round; `pawl execution compensate --dry-run` lists their numbers")
-		}
-	}
-	for _, row := range rows {
-		if n := row.Key.Serial; n > e.Saga.Skipped && n <= e.Saga.Last { // From now on, only UndidEarlier prevents a restart.
-			s.Link(e, func(l *state.Links) { l.Continued, l.HeldEarlier, l.KeptEarlier = true, false, false })
-		}
-		if selected[row.Key.Serial] {
-			markRow(s, row, roundRepeated)
-		} else {
-			DropCompensation(s, e, row.Key, row.RecordedCompensation)
-		}
-	}
-	if n := len(rows) - len(selected); n > 0 {
-		CountFailedCompensations(s, e)
-		c.Result.Version -= int32(n)
-		RecordIntervention(s, e.ID, state.Intervention{Verb: "compensation", At: s.Now, Reason: command.Join("discarded ", state.Plural(n, "compensation", "compensations"), " of earlier rounds")})
-	}
-	return nil
 }
 
 // HoldsOnlyEarlierRounds reports whether e has compensations left, all of them are held for earlier rounds, and none of those rounds is undone.
@@ -136,14 +142,30 @@ func HoldsOnlyEarlierRounds(s *state.State, e *state.Execution) bool {
 }
 
 // RestartLastRoundAdvice returns the instructions for keeping the earlier rounds of e and repeating only the last.
-func RestartLastRoundAdvice(e *state.Execution) string {
+func RestartLastRoundAdvice(s *state.State, e *state.Execution) string {
+	if s.Since(command.CompensationSelection) {
+		return command.Join("to make them final and repeat only the last round, run `pawl execution compensate ", e.ID.String(), " --dismiss NUMBERS` ",
+			ListNumbersAdvice, " and `pawl execution restart ", e.ID.String(), "`")
+	}
 	return command.Join("to make them final and repeat only the last round, run `pawl execution compensate ", e.ID.String(),
 		" --discard-earlier-rounds` and `pawl execution restart ", e.ID.String(), "`")
 }
 
-// EarlierRoundsAdvice returns the text to append to any advice to compensate e, or "".
+// ListNumbersAdvice follows a command that needs the numbers of compensations.
+const ListNumbersAdvice = "(`--dry-run` alone lists the numbers)"
+
+// CompensateAdvice returns a clause with the instructions for the listed compensations of e, to append to an error. It
+// returns older if State cannot select compensations yet.
+func CompensateAdvice(s *state.State, e *state.Execution, older ...string) string {
+	if !s.Since(command.CompensationSelection) {
+		return command.Join(older...)
+	}
+	return command.Join("; first resolve each compensation with `pawl execution compensate ", e.ID.String(), " --run NUMBERS` or `--dismiss NUMBERS` ", ListNumbersAdvice)
+}
+
+// EarlierRoundsAdvice returns the text to append to the older form of CompensateAdvice, or "".
 func EarlierRoundsAdvice(s *state.State, e *state.Execution) string {
-	if !s.Since(EarlierRoundsNeedAChoice) || len(EarlierRoundRows(s, e)) == 0 {
+	if !s.Since(EarlierRoundsNeedAChoice) || s.Since(command.CompensationSelection) || len(EarlierRoundRows(s, e)) == 0 {
 		return ""
 	}
 	return "; `compensate` also undoes earlier rounds, whose work may still be valid, unless you add --discard-earlier-rounds"
@@ -169,7 +191,8 @@ func RefuseLastRound(s *state.State, e *state.Execution) *command.Rejection {
 	case !s.Since(EarlierRoundsNeedAChoice):
 		return command.Reject(command.Conflict, problem, "earlier rounds were undone; pass the input of its first round to `pawl execution rerun --input`")
 	case e.FailedCompensations() > 0:
-		return command.Reject(command.Conflict, problem, "rounds are partly undone; finish that with `pawl execution compensate`, and then ", advice, EarlierRoundsAdvice(s, e))
+		return command.Reject(command.Conflict, problem, "rounds are partly undone",
+			CompensateAdvice(s, e, "; finish that with `pawl execution compensate`"), ", and then ", advice, EarlierRoundsAdvice(s, e))
 	}
 	return command.Reject(command.Conflict, problem, "earlier rounds were undone; ", advice)
 }

@@ -1,6 +1,8 @@
 package flow
 
 import (
+	"cmp"
+
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
@@ -196,18 +198,38 @@ func SingleCompensationRange(number uint32) state.CompensationRange {
 // takeCompensation returns the next compensation of the sequence, and makes it the running one.
 func takeCompensation(s *state.State, e *state.Execution) (state.RecordedCompensation, bool) {
 	rows := e.Saga.PendingRange()
-	if e.Saga.Repeats > 0 {
+	if e.Saga.Selective {
+		rows = nextSelected(s, e)
+	} else if e.Saga.Repeats > 0 {
 		rows = FailedCompensationRange()
 		e.Saga.Repeats--
 	}
 	c, ok := TakeCompensationRow(s, e, rows)
 	if ok && s.Since(command.FailedCompensationsAreKept) {
-		noteUndoneRound(s, e, c)
+		if noteUndoneRound(s, e, c); s.Since(command.CompensationSelection) {
+			c.Number = CompensationNumber(c)
+		}
 		PutCompensation(s, e, state.RunningCompensation, c.RecordedCompensation)
 		CountFailedCompensations(s, e)
 	}
 	return c.RecordedCompensation, ok
 }
+
+// nextSelected removes the next row from an operator's selection. It skips the rows that the end of a child has deleted,
+// and returns an empty range if none is left.
+func nextSelected(s *state.State, e *state.Execution) state.CompensationRange {
+	for x := e.Saga; len(x.Selected) > 0; {
+		next := x.Selected[0]
+		if x.Selected = x.Selected[1:]; s.Compensations.Has(e.CompensationKey(next)) {
+			return SingleCompensationRange(next)
+		}
+	}
+	return state.CompensationRange{}
+}
+
+// CompensationNumber returns the number by which an operator names a compensation. Unlike the key of its row, it does
+// not change when the compensation fails. An execution never uses a number twice.
+func CompensationNumber(c state.CompensationRow) uint32 { return cmp.Or(c.Number, c.Key.Serial) }
 
 // DeleteCompensations deletes up to a quantum of the obsolete compensations of an execution, or of all compensations
 // of one that is being purged. It reports whether more may be left.

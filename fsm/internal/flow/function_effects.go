@@ -90,7 +90,8 @@ func (h *effectHistory) passesOwnID(call uint32) bool {
 func executionFacts(s *state.State, e *state.Execution) effects.Execution {
 	x := effects.Execution{
 		Status: e.Status, Reviving: e.Sweep == state.SweepReviving, EarlierRounds: e.Lineage().HasEarlierCalls() && s.Since(state.RetriesResumeChildren),
-		UndoStarted: e.UndoStarted(), FailedCompensations: e.FailedCompensations() > 0, Request: e.Function == nil && s.PlanOf(e).RequestTo != "", RequestRead: e.RequestLinks().Read,
+		UndoStarted: e.UndoStarted(), FailedCompensations: e.FailedCompensations() > 0 || HasDismissal(e),
+		Request: e.Function == nil && s.PlanOf(e).RequestTo != "", RequestRead: e.RequestLinks().Read,
 	}
 	if f := e.Function; f != nil {
 		x.Function, x.Protocol2, x.FailedByCall = true, f.Protocol2, f.Cause != 0

@@ -58,9 +58,9 @@ func refuseByChild(s *state.State, e *state.Execution, t *state.Task, left *int)
 		*left -= int(c.NextSerial)
 		return refuseByChildren(s, c, left, anyFailed)
 	case flow.HoldsOnlyEarlierRounds(s, c):
-		return refuse("has earlier rounds that a new child would repeat; ", flow.RestartLastRoundAdvice(c), ", and then retry the parent")
+		return refuse("has earlier rounds that a new child would repeat; ", flow.RestartLastRoundAdvice(s, c), ", and then retry the parent")
 	case c.FailedCompensations() > 0:
-		return refuse("has compensations that failed or did not run; first run `pawl execution compensate ", c.ID.String(), "`", flow.EarlierRoundsAdvice(s, c))
+		return refuse("has compensations that failed or did not run", flow.CompensateAdvice(s, c, "; first run `pawl execution compensate ", c.ID.String(), "`"), flow.EarlierRoundsAdvice(s, c))
 	case scanLimitReached(s, c):
 		return flow.ScanLimitRejection(c)
 	case !flow.LeftEffects(s, c), replaceableIfConfirmed(s, c):

@@ -12,7 +12,7 @@ import (
 // compensation that a termination has interrupted. A repair may be running another one; see function.resolveByChild.
 const interruptedCompensationsStayClosed = command.Version17
 
-// Compensate runs the compensations of a finished execution that have failed or did not run.
+// Compensate runs the compensations of a finished execution that have failed or did not run, or applies a selection.
 func Compensate(s *state.State, c *command.CompensateExecution) (command.Result, *command.Rejection) {
 	if f := command.SelectedFeature(c); !s.Since(f.Since) {
 		return command.Result{}, f.Unavailable()
@@ -41,7 +41,9 @@ func BeginCompensation(s *state.State, e *state.Execution) {
 	x, before := e.Saga, *e
 	before.Detach()
 	x.Status, x.Reason, x.Output, x.Fixed, x.Asked = e.Status, e.Reason, flow.WithoutFailureList(e.Output), true, true
-	x.Repairing, x.Repeats = true, uint32(s.CountCompensations(e, flow.FailedCompensationRange()))
+	if x.Repairing = true; !x.Selective {
+		x.Repeats = uint32(s.CountCompensations(e, flow.FailedCompensationRange()))
+	}
 	e = revive(s, e, state.ReviveRetry, state.PhaseOpen)
 	e.FailedTask, e.Function = before.FailedTask, before.Function // the outcome does not change
 	s.Link(e, func(l *state.Links) { l.FailureError = before.Linked().FailureError })

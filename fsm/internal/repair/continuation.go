@@ -23,6 +23,9 @@ func OpenRound(s *state.State, c *state.Change) {
 	if s.Since(flow.EarlierRoundsNeedAChoice) {
 		s.Link(e, func(l *state.Links) { l.Continued = true })
 	}
+	if e.Saga != nil {
+		e.Saga.Dismissed = false
+	}
 	c.E, e.LastRetried = e, lastRetried
 	dispatch.ArmExecution(s, e)
 	x := e.Function

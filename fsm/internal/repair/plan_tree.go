@@ -134,6 +134,9 @@ func (p *Planner) repeatEarlierRuns(e *state.Execution) {
 	if slices.ContainsFunc(rows, mayRepeat) {
 		p.addDeletedCalls(e, "earlier runs")
 		p.Note("work from before an earlier restart has not been undone, and can be repeated (`pawl execution get` lists its compensations)")
+	} else if e.Function != nil && flow.HasDismissal(e) && e.Linked().RepeatedBelow != 0 {
+		p.addDeletedCalls(e, "earlier runs")
+		p.Note("a compensation was dismissed, so work from before an earlier restart may be in effect, and can be repeated")
 	}
 }
 
@@ -169,7 +172,7 @@ func (p *Planner) repeat(e *state.Execution, t *state.Task, undone map[string]bo
 			"(a failed method cannot resume, so retry its caller instead)")
 	}
 	compensated := len(undone) > 0 && undone[dispatch.IdempotencyKey(s, t).String()] ||
-		e.Function == nil && e.Compensated() && e.FailedCompensations() == 0 && t.RareState().Compensation != 0
+		e.Function == nil && e.Compensated() && e.FailedCompensations() == 0 && !flow.HasDismissal(e) && t.RareState().Compensation != 0
 	if _, failed := function.FailedChild(s, e, t); failed && !compensated {
 		p.replaceChild(e, t)
 		return

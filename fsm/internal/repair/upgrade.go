@@ -29,7 +29,7 @@ func UpgradeBuildOnly(s *state.State, c *state.Change) *command.Rejection {
 		return nil
 	}
 	if c.E.Status.Terminal() && c.E.FailedCompensations() > 0 {
-		return build.RefuseMove(c.E, "it has ended; to run its remaining compensations, use `pawl execution compensate ", c.ID.String(), " --build ", c.Build, "`",
+		return build.RefuseMove(c.E, "it has ended; to run its remaining compensations, use `pawl execution compensate ", c.ID.String(), " --build ", c.Build, runFlagAdvice(s),
 			flow.EarlierRoundsAdvice(s, c.E))
 	}
 	if c.E.Status.Terminal() {

@@ -23,6 +23,7 @@ type RecordedCompensation struct {
 	CacheName, CacheKey string
 	Orphan              orphanState
 	Round               RoundOutcome
+	Number              uint32 // the number that it had before it started, or 0; see flow.CompensationNumber
 }
 
 // CompensationKey orders the compensations of an execution by the time at which they were recorded.
@@ -42,6 +43,7 @@ func compensationFields(f *store.Codec, k *CompensationKey, c *RecordedCompensat
 	store.Str(f, 23, &c.CacheKey)
 	store.Num(f, 24, &c.Orphan)
 	store.Num(f, 26, &c.Round)
+	store.Num(f, 27, &c.Number)
 }
 
 // Size returns the bytes of the compensation's step and input.
@@ -147,6 +149,10 @@ type saga struct {
 	// Repairing means that CompensateExecution has started the sequence. Repeats counts the failed rows that it has yet to run.
 	Repairing bool
 	Repeats   uint32
+	// Selective means that the sequence runs only the rows in Selected, which is never changed in place.
+	Selective bool
+	Selected  []uint32
+	Dismissed bool // an operator has dismissed a compensation of the last round, so its work may be in effect
 	// FirstOrphan is the lowest number of a row that function.matchOrphan may need, or 0.
 	FirstOrphan uint32
 
@@ -175,6 +181,9 @@ func (x *saga) fields(f *store.Codec) {
 	f.Flag(26, &x.barrierOnly)
 	store.List(f, 27, &x.Revoked, (*RevokedLease).fields)
 	store.Num(f, 28, &x.FirstOrphan)
+	f.Flag(29, &x.Selective)
+	store.Each(f, 30, &x.Selected, store.Num)
+	f.Flag(31, &x.Dismissed)
 }
 
 // MutSaga returns the saga state of an execution that the caller may change, and creates it if necessary.
@@ -256,6 +265,9 @@ func (x *saga) PendingRange() CompensationRange {
 
 // UnstartedRange selects the compensations that an execution with a status should have run, and has not started.
 func (x *saga) UnstartedRange(status types.Status) CompensationRange {
+	if x.Selective && x.Repairing { // the other rows stay listed meanwhile
+		status = x.Status
+	}
 	switch {
 	case !status.Terminal() || status == types.Completed:
 		return CompensationRange{0, x.Skipped}
@@ -279,6 +291,9 @@ func (s *State) CountCompensations(e *Execution, rows CompensationRange) int {
 func (s *State) PendingCompensations(e *Execution) int {
 	if e.Saga == nil || e.Saga.Obsolete {
 		return 0
+	}
+	if e.Saga.Selective {
+		return len(e.Saga.Selected)
 	}
 	return int(e.Saga.Repeats) + s.CountCompensations(e, e.Saga.PendingRange())
 }
@@ -371,23 +386,29 @@ func (e *Execution) FailedCompensations() int {
 
 // AppendFailure appends the element of a row to the list of failed compensations, without its closing brace.
 func (e *Execution) AppendFailure(list []byte, c *CompensationRow) []byte {
-	switch a := c.Attempt; {
-	case a != nil:
+	if a := c.Attempt; a != nil {
 		list = AppendFailureStart(list, a.Ref, types.TaskID{Exec: e.ID, Serial: a.Serial}, a.Reason)
 		list = expr.AppendString(append(list, `,"idempotencyKey":`...), a.Key.String())
-	case c.Orphan == PossibleDuplicate:
-		list = AppendFailureStart(list, c.taskRef(), types.TaskID{}, "not run: a rerun has registered it again; it is needed only if the rerun also repeated its step")
-	case c.Key.Serial <= e.Saga.Skipped:
-		list = AppendFailureStart(list, c.taskRef(), types.TaskID{}, "not run: it belongs to a run before a restart")
-	case c.Key.Serial <= e.Saga.Held:
-		list = AppendFailureStart(list, c.taskRef(), types.TaskID{}, HeldCompensationReason)
-	default:
-		list = AppendFailureStart(list, c.taskRef(), types.TaskID{}, "not run: the execution was terminated")
+	} else {
+		list = AppendFailureStart(list, c.taskRef(), types.TaskID{}, e.NotRunReason(c))
 	}
-	if name := c.taskType(); name != "" {
+	if name := c.TaskType(); name != "" {
 		list = expr.AppendString(append(list, `,"name":`...), name)
 	}
 	return list
+}
+
+// NotRunReason explains why a listed compensation has not started.
+func (e *Execution) NotRunReason(c *CompensationRow) string {
+	switch {
+	case c.Orphan == PossibleDuplicate:
+		return "not run: a rerun has registered it again; it is needed only if the rerun also repeated its step"
+	case c.Key.Serial <= e.Saga.Skipped:
+		return "not run: it belongs to a run before a restart"
+	case c.Key.Serial <= e.Saga.Held:
+		return HeldCompensationReason
+	}
+	return "not run: the execution was terminated"
 }
 
 // AppendFailureStart appends an element to the JSON list of failed compensations, without its closing brace.
@@ -410,8 +431,8 @@ func (c *RecordedCompensation) taskRef() string {
 	return command.Join(c.Ref, CompensationSuffix)
 }
 
-// taskType returns the name of a compensation's step, or "" for a built-in task without one.
-func (c *RecordedCompensation) taskType() string {
+// TaskType returns the name of a compensation's step, or "" for a built-in task without one.
+func (c *RecordedCompensation) TaskType() string {
 	value, _ := expr.Get(c.Step.Bytes(), "name")
 	name, _ := expr.Unquote(value)
 	return cmp.Or(name, c.Call.Name)

@@ -42,6 +42,8 @@ func verifySaga(s *state.State, e *state.Execution) error {
 		return state.InvariantError("has invalid ranges of compensations")
 	case !e.Compensating() && s.Compensations.Has(e.CompensationKey(state.RunningCompensation)):
 		return state.InvariantError("has a running compensation, and is not compensating")
+	case x.Selective && (!x.Repairing || x.Repeats > 0), !x.Selective && len(x.Selected) > 0:
+		return state.InvariantError("has an invalid selection of compensations")
 	case x.Obsolete:
 		return state.InvariantError("has compensations from before a restart")
 	case stopped > 0 && !e.Faulted && !hasItem(s, e, state.ItemCancel):

@@ -15,7 +15,7 @@ const (
 	maxDryRounds = 16
 )
 
-// DryRun returns the result that a valid Bulk, retry, rerun, restart or build command would have as of a View. It applies the
+// DryRun returns the result that a valid Bulk, retry, rerun, restart, compensate or build command would have as of a View. It applies the
 // operation to a copy, so the rejections are those of the real operation. Errors come from past, which may be nil.
 func DryRun(v View, past Past, b command.Body) (command.Result, error) {
 	x := v.Shelf()
@@ -27,7 +27,7 @@ func DryRun(v View, past Past, b command.Body) (command.Result, error) {
 		return x.tryBulk(*c), nil
 	case *command.RegisterBuild, *command.PromoteBuild, *command.DeleteBuild:
 		return TryCommand(x, c), nil
-	case *command.RetryExecution, *command.RerunExecution, *command.RestartExecution:
+	case *command.RetryExecution, *command.RerunExecution, *command.RestartExecution, *command.CompensateExecution:
 		_, ids := command.Reopens(c)
 		if err := x.layFamilies(past, ids); err != nil {
 			return command.Result{}, err

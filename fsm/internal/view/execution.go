@@ -83,37 +83,6 @@ func (v View) Stalled() iter.Seq2[types.ExecID, string] {
 	}
 }
 
-// RemainingCompensation is a compensation of a function that has failed or did not run.
-type RemainingCompensation struct {
-	// Number identifies it in CompensateExecution.Undo.
-	Number uint32
-	Name   string
-	// Input is nil if it is too large for a list.
-	Input        state.MaskedJSON
-	EarlierRound bool
-}
-
-// MaxListedInputBytes limits the size of RemainingCompensation.Input.
-const MaxListedInputBytes = 4 << 10
-
-// RemainingCompensations returns the first MaxListedCompensations that CompensateExecution would run for a function.
-func (v View) RemainingCompensations(id types.ExecID) (list []RemainingCompensation) {
-	s := StateOf(v)
-	e, ok := s.Find(id)
-	if !ok {
-		return nil
-	}
-	rows := flow.RemainingCompensations(s, e)
-	for _, c := range rows[:min(len(rows), command.MaxListedCompensations)] {
-		item := RemainingCompensation{Number: c.Key.Serial, Name: c.Call.Name, EarlierRound: flow.OfEarlierRound(s, e, c)}
-		if c.Input.Size() <= MaxListedInputBytes {
-			item.Input = render.Masked(StateOf(v), e, c.Input.Bytes())
-		}
-		list = append(list, item)
-	}
-	return list
-}
-
 // recordBytes estimates the encoded size of an execution or a task without its payloads.
 const recordBytes = 1 << 10
 

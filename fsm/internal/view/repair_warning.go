@@ -5,7 +5,6 @@ import (
 
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/expr"
-	"github.com/pawlhq/pawl/fsm/internal/build"
 	"github.com/pawlhq/pawl/fsm/internal/explain"
 	"github.com/pawlhq/pawl/fsm/internal/flow"
 	"github.com/pawlhq/pawl/fsm/internal/repair"
@@ -42,32 +41,11 @@ func CancelWarnings(v View, past Past, ids []types.ExecID) ([]string, error) {
 	for i, id := range ids {
 		if e, ok := StateOf(x.view).Find(id); ok && e.Status == types.Terminated && e.FailedCompensations() > 0 {
 			warnings[i] = command.Join("execution ", id.String(), " is already terminated, so cancel does not run its ",
-				state.Plural(e.FailedCompensations(), "remaining compensation", "remaining compensations"), "; use `pawl execution compensate`", flow.EarlierRoundsAdvice(StateOf(x.view), e))
+				state.Plural(e.FailedCompensations(), "remaining compensation", "remaining compensations"),
+				flow.CompensateAdvice(StateOf(x.view), e, "; use `pawl execution compensate`"), flow.EarlierRoundsAdvice(StateOf(x.view), e))
 		}
 	}
 	return warnings, nil
-}
-
-// CompensateWarning returns a warning if the command undoes earlier rounds of a function, or needs a build that may have
-// no workers. The error is that of past, which may be nil.
-func CompensateWarning(v View, past Past, c *command.CompensateExecution) (string, error) {
-	x := v.Shelf()
-	if err := x.layFamilies(past, []types.ExecID{c.Exec}); err != nil {
-		return "", err
-	}
-	s := StateOf(x.view)
-	e, ok := s.Find(c.Exec)
-	if !ok {
-		return "", nil
-	}
-	var warnings []string
-	if n := len(flow.EarlierRoundRows(s, e)); n > 0 && !c.DiscardEarlierRounds {
-		warnings = append(warnings, EarlierRoundsWarning(n))
-	}
-	if s.HasBuilds() {
-		warnings = append(warnings, build.UnservedWarnings(s, e, c.Build)...)
-	}
-	return strings.Join(warnings, "; "), nil
 }
 
 // RerunWarning returns the warnings of a rerun as one text, which may be empty. The error is that of past, which may be nil.
@@ -87,8 +65,8 @@ func RerunWarning(v View, past Past, c *command.RerunExecution) (string, error) 
 		return warning, nil
 	}
 	at := s.ExecOf(t)
-	if n := len(flow.EarlierRoundRows(s, at)); n > 0 && s.IsUndoTask(at, t) { // This rerun acts as CompensateExecution.
-		warning = command.Join(EarlierRoundsWarning(n), "; ", warning)
+	if text := validWorkWarning(s, at); text != "" && s.IsUndoTask(at, t) { // This rerun acts as CompensateExecution.
+		warning = command.Join(text, "; ", warning)
 	}
 	x, _ := repair.SelectRerun(s, at, t, c)
 	x.DiscardsMessages = false // A discard that the caller has requested needs no warning.
@@ -152,13 +130,4 @@ func compensated(s *state.State, e *state.Execution) string {
 		return command.Join("failure workflow ", id.String(), " has already been started for execution ", e.ID.String())
 	}
 	return ""
-}
-
-// EarlierRoundsWarning describes the effect of running n compensations of earlier rounds. It returns "" if n is 0.
-func EarlierRoundsWarning(n int) string {
-	if n == 0 {
-		return ""
-	}
-	return command.Join("this runs ", state.Plural(n, "compensation", "compensations"), " of earlier rounds, whose work may still be valid; ",
-		"`pawl execution compensate --discard-earlier-rounds` leaves such rounds in effect")
 }

@@ -73,6 +73,8 @@ var optionalFeatures = map[string]fsm.Version{
 	"checkpoints": fsm.Checkpoints, "request_context": fsm.RequestContexts, "skipped_time": fsm.Checkpoints,
 	"step_defaults": fsm.StepDefaults, "task_logs": fsm.Checkpoints, "triggers": fsm.Triggers, "interaction": fsm.Interaction,
 	"inline_steps": fsm.InlineSteps, "rerun_result": fsm.RerunResults, "repairs": fsm.Repairs,
+
+	"compensation_selection": fsm.CompensationSelection,
 }
 
 // Features returns the optional features that all nodes support.

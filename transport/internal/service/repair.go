@@ -82,9 +82,39 @@ func (x *executions) Compensate(ctx context.Context, req *apiv1.CompensateExecut
 	return &apiv1.CompensateExecutionResponse{Position: out.Position.String(), Compensations: out.Result.Version, Warning: warnings[0]}, nil
 }
 
+// ResolveCompensations runs or dismisses the named compensations. It is a separate RPC, because an older node would ignore
+// new fields of Compensate and run all compensations.
+func (x *executions) ResolveCompensations(ctx context.Context, req *apiv1.ResolveCompensationsRequest) (*apiv1.ResolveCompensationsResponse, error) {
+	id, err := wire.ParseExecID("executionId", req.ExecutionId)
+	body := &fsm.CompensateExecution{Exec: id, Build: req.Build, Run: req.Run, Dismiss: req.Dismiss}
+	if err == nil && !body.Selects() {
+		err = wire.BadField("run", "run and dismiss are both empty; name at least one compensation by its number")
+	}
+	if err != nil {
+		return nil, wire.ChangeError(err)
+	}
+	warnings, err := compensationWarnings(ctx, x.node, node.ByConnect, body)
+	if err != nil {
+		return nil, wire.ReadError(x.node.LogInternal(err))
+	}
+	var out fsm.Outcome
+	if req.DryRun {
+		out, err = x.node.DryRun(ctx, body)
+	} else {
+		out, err = x.node.Intervene(ctx, req, body)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &apiv1.ResolveCompensationsResponse{Position: out.Position.String(), Compensations: out.Result.Version, Warning: warnings[0]}, nil
+}
+
 func remainingCompensations(v fsm.View, id fsm.ExecID) (list []*apiv1.RemainingCompensation) {
 	for _, c := range v.RemainingCompensations(id) {
-		list = append(list, &apiv1.RemainingCompensation{Number: c.Number, Name: c.Name, Input: wire.ValidText(string(c.Input)), EarlierRound: c.EarlierRound})
+		list = append(list, &apiv1.RemainingCompensation{
+			Number: c.Number, Name: wire.ValidText(c.Name), Input: wire.ValidText(string(c.Input)), EarlierRound: c.EarlierRound, InDoubt: c.InDoubt,
+			Reason: wire.ValidText(c.Reason), IdempotencyKey: c.Key,
+		})
 	}
 	return list
 }

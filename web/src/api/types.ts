@@ -72,6 +72,7 @@ export interface Calls {
   'Execution.Terminate': [TerminateExecutionRequest, TerminateExecutionResponse]
   'Execution.Cancel': [CancelExecutionRequest, CancelExecutionResponse]
   'Execution.Compensate': [CompensateExecutionRequest, CompensateExecutionResponse]
+  'Execution.ResolveCompensations': [ResolveCompensationsRequest, ResolveCompensationsResponse]
   'Execution.Restart': [RestartExecutionRequest, RestartExecutionResponse]
   'Execution.Retry': [RetryExecutionRequest, RetryExecutionResponse]
   'Execution.Rerun': [RerunExecutionRequest, RerunExecutionResponse]
@@ -361,7 +362,7 @@ export type StartExecutionRequestStrategy = 'FAIL' | 'RETURN_EXISTING' | 'FAIL_O
 export interface StartExecutionResponse { executionId?: string; position?: string; existing?: boolean; warnings?: Problem[]; differentInput?: boolean; }
 export interface GetExecutionRequest { executionId?: string; tasks?: boolean; firstSerial?: number; taskLimit?: number; read?: Read; messages?: boolean; pageBySize?: boolean; compensations?: boolean; }
 export interface GetExecutionResponse { execution?: Execution; tasks?: Task[]; nextSerial?: number; position?: string; unreadMessages?: UnreadMessage[]; compensations?: RemainingCompensation[]; }
-export interface RemainingCompensation { number?: number; name?: string; input?: string; earlierRound?: boolean; }
+export interface RemainingCompensation { number?: number; name?: string; input?: string; earlierRound?: boolean; inDoubt?: boolean; reason?: string; idempotencyKey?: string; }
 export interface FindExecutionRequest { definition?: string; key?: string; scope?: string; read?: Read; }
 export interface FindExecutionResponse { executionId?: string; position?: string; }
 export interface ListExecutionsRequest { definition?: string; status?: ExecutionStatus; correlation?: string; cursor?: string; limit?: number; read?: Read; query?: string; text?: string; sort?: string; count?: boolean; tally?: boolean; search?: string; timeZone?: string; }
@@ -385,6 +386,8 @@ export interface TerminateExecutionRequest { executionId?: string; reason?: stri
 export interface TerminateExecutionResponse { position?: string; }
 export interface CompensateExecutionRequest { executionId?: string; reason?: string; requestId?: string; build?: string; discardEarlierRounds?: boolean; undo?: number[]; }
 export interface CompensateExecutionResponse { position?: string; compensations?: number; warning?: string; }
+export interface ResolveCompensationsRequest { executionId?: string; reason?: string; requestId?: string; run?: number[]; dismiss?: number[]; build?: string; dryRun?: boolean; }
+export interface ResolveCompensationsResponse { position?: string; compensations?: number; warning?: string; }
 export interface CancelExecutionRequest { executionId?: string; reason?: string; requestId?: string; force?: boolean; }
 export interface CancelExecutionResponse { position?: string; warning?: string; }
 export interface RestartExecutionRequest { executionId?: string; latest?: boolean; requestId?: string; reason?: string; dryRun?: boolean; confirm?: string; requireConfirmation?: boolean; build?: string; }

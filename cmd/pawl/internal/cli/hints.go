@@ -96,6 +96,9 @@ func (h *Hints) forReal() {
 	if line == "secret put" || line == "import conductor" || FlagText(h.Cmd, "token") != "" {
 		return
 	}
+	if f := h.Cmd.Flags(); line == "execution compensate" && !f.Changed("run") && !f.Changed("dismiss") { // It could undo valid work.
+		return
+	}
 	h.Add(h.CommandWithout(), h.Cmd.Flags().Args()...)
 }
 
@@ -126,11 +129,7 @@ func (h *Hints) ofAnswer(answer any) {
 	switch a := answer.(type) {
 	case *apiv1.Execution:
 		if a.GetFailedCompensations() > 0 && a.GetStatus() >= apiv1.Execution_COMPLETED {
-			command := "execution compensate"
-			if EarlierRoundCompensations(a) > 0 {
-				command += " --dry-run"
-			}
-			h.Add(command, a.Id)
+			h.Add("execution compensate --dry-run", a.Id)
 		}
 		if (a.GetCompensated() || NounOf(h.Cmd) == "entity") && HasFailed(a) { // a retry would be refused
 			h.Add("execution get --tasks", a.Id)

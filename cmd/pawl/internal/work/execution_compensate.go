@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"math"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -21,52 +19,68 @@ import (
 type compensateOptions struct {
 	query, reason, requestID, build string
 	discardEarlierRounds, yes       bool
-	undo                            []uint32
+	undo, toRun, dismiss            []uint32
 }
 
 func newCompensate(g *cli.Globals) *cobra.Command {
 	var o compensateOptions
-	var undo []uint
 	c := &cobra.Command{
-		Use: "compensate ID...", Short: "Run the failed and remaining compensations of executions",
-		Long: cli.Wrap("Run the compensations of finished executions that have failed or did not run. A failed compensation keeps its "+
-			"idempotency key. The execution then ends with its earlier status. With several ids or --query, the exit code "+
+		Use: "compensate ID...", Short: "Run or dismiss compensations that have failed or did not run",
+		Long: cli.Wrap("List the compensations with --dry-run, and name them with --run or --dismiss. All others stay listed. "+
+			"A failed compensation keeps its idempotency key, and the execution then ends with its earlier status. --run needs a finished execution. "+
+			"Without --run and --dismiss, all compensations run, even if their work is still valid. With several ids or --query, the exit code "+
 			"is 1 if any execution was rejected.", 0, cli.HelpWidth),
-		Example: "  pawl execution compensate 3f-05c2-a71 --reason 'the provider is back'\n" +
-			"  pawl execution compensate --query 'failedCompensations > 0' --dry-run",
+		Example: "  pawl execution compensate 3f-05c2-a71 --dry-run\n" +
+			"  pawl execution compensate 3f-05c2-a71 --run 2,5 --dismiss 3",
 		Args: cli.WantArgs(0, MaxSelected),
 		RunE: func(cmd *cobra.Command, ids []string) error {
-			switch {
-			case len(ids) == 0 && o.query == "":
-				return cli.Usagef("%s takes at least one id, --key or --query; see %[1]s --help", cmd.CommandPath())
-			case len(ids) > 0 && o.query != "":
-				return cli.Usagef("query: cannot be combined with ids")
-			case cmd.Flags().Changed("build") && o.build == "":
-				return cli.Usagef("build: must not be empty")
-			case len(undo) > 0 && (len(ids) != 1 || !o.discardEarlierRounds):
-				return cli.Usagef("undo: needs one execution and --discard-earlier-rounds")
-			case slices.ContainsFunc(undo, func(n uint) bool { return n == 0 || n > math.MaxUint32 }):
-				return cli.Usagef("undo: must list numbers from the table that --dry-run prints")
+			if err := o.parse(cmd, ids); err != nil {
+				return err
 			}
-			for _, n := range slices.Compact(slices.Sorted(slices.Values(undo))) {
-				o.undo = append(o.undo, uint32(n))
+			if o.selects() {
+				return g.Call(cmd, func(ctx context.Context, c *pawl.Client) error { return o.resolve(ctx, g, cmd, c, ids[0]) })
 			}
 			return o.run(g, cmd, ids)
 		},
 	}
+	c.Flags().UintSlice("run", nil, "run only the compensations with these `numbers`")
+	c.Flags().UintSlice("dismiss", nil, "permanently delete the compensations with these `numbers`, without running them")
 	c.Flags().StringVar(&o.query, "query", "", "select the executions with a search query, instead of ids")
-	c.Flags().StringVar(&o.build, "build", "", "run the compensations on this build; --dry-run does not check it")
+	c.Flags().StringVar(&o.build, "build", "", "run the compensations on this build; --dry-run checks it only with --run")
 	c.Flags().StringVar(&o.reason, "reason", "", reasonUsage)
 	c.Flags().StringVar(&o.requestID, "request-id", "", cli.RequestIDUsage)
-	c.Flags().BoolVar(&o.discardEarlierRounds, "discard-earlier-rounds", false, "delete the compensations from before continue_with or rerun --input, so that those rounds stay in effect")
-	c.Flags().UintSliceVar(&undo, "undo", nil, "with --discard-earlier-rounds, run these compensations instead; --dry-run lists their numbers")
-	c.Flags().BoolVarP(&o.yes, "yes", "y", false, "do not ask before undoing or discarding earlier rounds")
+	c.Flags().BoolVar(&o.discardEarlierRounds, "discard-earlier-rounds", false, "delete the compensations from before continue_with or rerun --input, and run the others; prefer --run and --dismiss")
+	c.Flags().UintSlice("undo", nil, "with --discard-earlier-rounds, run these compensations instead; --dry-run lists their numbers")
+	c.Flags().BoolVarP(&o.yes, "yes", "y", false, "do not ask before undoing or discarding work that may still be valid")
 	return cli.WithDryRun(c)
+}
+
+// parse reads the flags that list numbers, and checks the combination of all arguments.
+func (o *compensateOptions) parse(cmd *cobra.Command, ids []string) error {
+	var errs [3]error
+	o.undo, errs[0] = compensationNumbers(cmd, "undo")
+	o.toRun, errs[1] = compensationNumbers(cmd, "run")
+	o.dismiss, errs[2] = compensationNumbers(cmd, "dismiss")
+	switch err := cmp.Or(errs[:]...); {
+	case err != nil:
+		return err
+	case len(ids) == 0 && o.query == "":
+		return cli.Usagef("%s takes at least one id, --key or --query; see %[1]s --help", cmd.CommandPath())
+	case len(ids) > 0 && o.query != "":
+		return cli.Usagef("query: cannot be combined with ids")
+	case cmd.Flags().Changed("build") && o.build == "":
+		return cli.Usagef("build: must not be empty")
+	case o.selects():
+		return o.checkSelection(ids)
+	case len(o.undo) > 0 && (len(ids) != 1 || !o.discardEarlierRounds):
+		return cli.Usagef("undo: needs one execution and --discard-earlier-rounds")
+	}
+	return nil
 }
 
 func (o compensateOptions) run(g *cli.Globals, cmd *cobra.Command, ids []string) error {
 	mayAsk := !o.yes && !cli.IsDryRun(cmd) && !g.JSON() && cli.InputIsTerminal(cmd) && cli.IsTerminal(cmd.ErrOrStderr())
-	earlier := 0
+	var found compensationCounts
 	err := g.Call(cmd, func(ctx context.Context, c *pawl.Client) error {
 		err := cmp.Or(cli.RequireFeature(ctx, c, o.build != "", "builds", "build"),
 			cli.RequireFeature(ctx, c, o.discardEarlierRounds, repairsFeature, "discard-earlier-rounds"))
@@ -74,12 +88,12 @@ func (o compensateOptions) run(g *cli.Globals, cmd *cobra.Command, ids []string)
 			ids, err = SelectExecutions(ctx, c, o.query, false) // newest first, so children precede their parents
 		}
 		if err == nil && (mayAsk || cli.IsDryRun(cmd) || o.discardEarlierRounds) {
-			earlier, err = o.showEarlierRounds(ctx, cmd, c, ids)
+			found, err = o.showCompensations(ctx, cmd, c, ids)
 		}
 		return err
 	})
-	if err == nil && mayAsk && earlier > 0 {
-		err = o.askAboutEarlierRounds(cmd, earlier)
+	if err == nil && mayAsk {
+		err = o.ask(cmd, found)
 	}
 	if err != nil {
 		return err
@@ -141,25 +155,25 @@ func (o compensateOptions) send(ctx context.Context, cmd *cobra.Command, c *pawl
 			ExecutionId: id, Build: o.build, DiscardEarlierRounds: o.discardEarlierRounds, Undo: o.undo,
 			Reason: o.reason, RequestId: requestIDFor(o.requestID, id)})
 	}
-	if res.GetWarning() != "" {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s: %s\n", id, cli.InLine(res.Warning))
-	}
+	printCompensateWarning(cmd, id, res.GetWarning())
 	return res, err
 }
 
 func (o compensateOptions) preview(ctx context.Context, c *pawl.Client, id string) (*apiv1.CompensateExecutionResponse, error) {
-	res, err := c.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: id})
+	res, err := c.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: id, Compensations: true})
 	switch e := res.GetExecution(); {
 	case err != nil:
 		return nil, err
+	case e.Status < apiv1.Execution_COMPLETED && !e.Compensating && e.FailedCompensations > 0:
+		return nil, cli.Refusalf(string(fsm.Conflict), "cannot compensate execution %s: it is still %s; %s", e.Id, e.Status, fsm.OpenExecutionAdvice(e.Id))
 	case e.Status < apiv1.Execution_COMPLETED:
 		return nil, cli.Refusalf(string(fsm.Conflict), "cannot compensate execution %s: it is still %s", e.Id, e.Status)
 	case e.FailedCompensations == 0:
 		return nil, cli.Refusalf(string(fsm.Conflict), "cannot compensate execution %s: it is %s and has no failed or remaining compensation", e.Id, e.Status)
 	case o.discardEarlierRounds:
-		return &apiv1.CompensateExecutionResponse{Compensations: e.FailedCompensations - e.EarlierRoundCompensations + int32(len(o.undo))}, nil
+		return &apiv1.CompensateExecutionResponse{Compensations: e.FailedCompensations - int32(o.discarded(res))}, o.checkDiscard(res)
 	default:
-		return &apiv1.CompensateExecutionResponse{Compensations: e.FailedCompensations, Warning: fsm.EarlierRoundsWarning(cli.EarlierRoundCompensations(e))}, nil
+		return &apiv1.CompensateExecutionResponse{Compensations: e.FailedCompensations, Warning: fsm.ValidWorkWarning(possiblyValid(res))}, nil
 	}
 }
 
@@ -172,68 +186,58 @@ func notUndoneText(e *apiv1.Execution) string {
 	if n := cli.EarlierRoundCompensations(e); n > 0 {
 		text += fmt.Sprintf(", including %d of earlier rounds", n)
 	}
-	return text
+	return text + "; `pawl execution compensate " + e.Id + " --dry-run` lists them"
 }
 
-// showEarlierRounds counts the compensations of earlier rounds. It lists all compensations of an execution that has
-// such rounds, and in a dry run those of every function.
-// It skips an execution whose read is rejected, because Compensate reports its own error.
-func (o compensateOptions) showEarlierRounds(ctx context.Context, cmd *cobra.Command, c *pawl.Client, ids []string) (n int, err error) {
-	var last *apiv1.GetExecutionResponse
-	_, err = oneAtATime(ctx, ids, func(id string) (err error) {
-		last, err = c.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: id, Compensations: true})
-		earlier := cli.EarlierRoundCompensations(last.GetExecution())
-		if n += earlier; earlier == 0 && !cli.IsDryRun(cmd) || len(last.Compensations) == 0 { // A 0.4.0 node sends no list.
+// discarded counts the compensations that --discard-earlier-rounds deletes. The list may omit some of them.
+func (o compensateOptions) discarded(res *apiv1.GetExecutionResponse) int {
+	n := cli.EarlierRoundCompensations(res.Execution)
+	for _, c := range res.Compensations {
+		if c.EarlierRound && slices.Contains(o.undo, c.Number) {
+			n--
+		}
+	}
+	return n
+}
+
+// compensationCounts holds the totals of possiblyValid and discarded for the executions of a command.
+type compensationCounts struct{ earlier, others, discarded int }
+
+// showCompensations lists all compensations of an execution whose work may still be valid, and in a dry run those of
+// every execution. It skips an execution whose read is rejected, because Compensate reports its own error.
+func (o compensateOptions) showCompensations(ctx context.Context, cmd *cobra.Command, c *pawl.Client, ids []string) (n compensationCounts, err error) {
+	listed := false
+	_, err = oneAtATime(ctx, ids, func(id string) error {
+		res, err := c.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: id, Compensations: true})
+		if err != nil {
 			return err
 		}
-		return o.printCompensations(cmd.ErrOrStderr(), last)
+		earlier, others := possiblyValid(res)
+		if n.earlier, n.others = n.earlier+earlier, n.others+others; o.discardEarlierRounds && o.checkDiscard(res) == nil {
+			n.discarded += o.discarded(res)
+		}
+		if earlier+others == 0 && !cli.IsDryRun(cmd) || len(res.Compensations) == 0 { // A 0.4.0 node sends no list.
+			return nil
+		}
+		listed = true
+		return o.printCompensations(cmd.ErrOrStderr(), res)
 	})
-	if err == nil && cli.IsDryRun(cmd) {
-		err = o.checkUndo(last) // With --undo, there is one execution.
+	if listed && cli.IsDryRun(cmd) {
+		fmt.Fprintln(cmd.ErrOrStderr(), "To choose among them, add --run NUMBERS or --dismiss NUMBERS.")
 	}
 	return n, err
 }
 
-func (o compensateOptions) printCompensations(out io.Writer, res *apiv1.GetExecutionResponse) error {
-	fmt.Fprintf(out, "Compensations of execution %s:\n", res.Execution.Id)
-	t := cli.NewTable(out, "NUMBER", "ACTION", "EARLIER ROUND", "NAME", "INPUT")
-	for _, c := range res.Compensations {
-		action, round := "run", "no"
-		if c.EarlierRound {
-			round = "yes"
-			if o.discardEarlierRounds && !slices.Contains(o.undo, c.Number) {
-				action = "discard"
-			}
-		}
-		t.WideRow(fmt.Sprint(c.Number), action, round, c.Name, cmp.Or(c.Input, "(too large to list)"))
-	}
-	err := t.Flush()
-	if more := int(res.Execution.FailedCompensations) - len(res.Compensations); more > 0 {
-		fmt.Fprintf(out, "and %d more\n", more)
-	}
-	return err
-}
-
-// checkUndo predicts the server's rejection of --undo.
-func (o compensateOptions) checkUndo(res *apiv1.GetExecutionResponse) error {
-	for _, number := range o.undo {
-		listed := slices.ContainsFunc(res.GetCompensations(), func(c *apiv1.RemainingCompensation) bool { return c.Number == number && c.EarlierRound })
-		if res.GetExecution() != nil && !listed {
-			return cli.Refusalf(string(fsm.Conflict), "undo: execution %s lists no compensation %d of an earlier round", res.Execution.Id, number)
-		}
-	}
-	return nil
-}
-
-func (o compensateOptions) askAboutEarlierRounds(cmd *cobra.Command, n int) error {
-	question := "undo the earlier rounds too?"
+// ask lets a person confirm a command that undoes work that may still be valid, or that discards compensations.
+func (o compensateOptions) ask(cmd *cobra.Command, n compensationCounts) error {
+	question := "undo that work too?"
 	switch {
-	case !o.discardEarlierRounds:
-		fmt.Fprintln(cmd.ErrOrStderr(), "warning: "+fsm.EarlierRoundsWarning(n))
-	case n <= len(o.undo):
+	case n.discarded > 0:
+		question = "permanently discard " + cli.Count(n.discarded, "compensation") + "?"
+	case o.discardEarlierRounds, n.earlier+n.others == 0:
 		return nil
 	default:
-		question = "permanently discard " + cli.Count(n-len(o.undo), "compensation") + "?"
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning: "+fsm.ValidWorkWarning(n.earlier, n.others))
 	}
 	if agreed, err := cli.Ask(cmd, question); !agreed {
 		return cmp.Or[error](err, &cli.CodedError{Code: cli.ExitFailed, Err: errors.New("nothing was changed")})

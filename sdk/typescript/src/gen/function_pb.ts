@@ -719,8 +719,8 @@ export const ListFeaturesRequestSchema: GenMessage<ListFeaturesRequest> = /*@__P
  */
 export type ListFeaturesResponse = Message<"pawl.api.v1.ListFeaturesResponse"> & {
   /**
-   * Any of builds, checkpoints, inline_steps, interaction, repairs, request_context, rerun_result,
-   * skipped_time, step_defaults, task_logs, tools and triggers.
+   * Any of builds, checkpoints, compensation_selection, inline_steps, interaction, repairs,
+   * request_context, rerun_result, skipped_time, step_defaults, task_logs, tools and triggers.
    *
    * @generated from field: repeated string features = 1;
    */

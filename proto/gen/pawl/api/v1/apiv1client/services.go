@@ -253,8 +253,13 @@ type ExecutionServiceClient interface {
 	Cancel(ctx context.Context, req *v1.CancelExecutionRequest) (*v1.CancelExecutionResponse, error)
 	// Compensate runs the failed and remaining compensations of an execution that has ended without
 	// success. Each keeps its idempotency key. The execution then ends with its earlier status. Errors:
-	// conflict if it is running or has no such compensation, busy.
+	// conflict if it is running or has no such compensation, busy. Prefer ResolveCompensations, because
+	// this call also undoes work that may still be valid.
 	Compensate(ctx context.Context, req *v1.CompensateExecutionRequest) (*v1.CompensateExecutionResponse, error)
+	// ResolveCompensations runs or dismisses only the compensations that the request names. All others
+	// stay listed. It requires the feature "compensation_selection". Errors: conflict if a number is not
+	// listed, if the execution is compensating, or if run is set and the execution has not ended; busy.
+	ResolveCompensations(ctx context.Context, req *v1.ResolveCompensationsRequest) (*v1.ResolveCompensationsResponse, error)
 	// Restart runs a finished execution again from its first step, with the same id and input. Errors:
 	// conflict if it is running, not_restartable, busy.
 	Restart(ctx context.Context, req *v1.RestartExecutionRequest) (*v1.RestartExecutionResponse, error)

@@ -70,6 +70,9 @@ const (
 	// ExecutionServiceCompensateProcedure is the fully-qualified name of the ExecutionService's
 	// Compensate RPC.
 	ExecutionServiceCompensateProcedure = "/pawl.api.v1.ExecutionService/Compensate"
+	// ExecutionServiceResolveCompensationsProcedure is the fully-qualified name of the
+	// ExecutionService's ResolveCompensations RPC.
+	ExecutionServiceResolveCompensationsProcedure = "/pawl.api.v1.ExecutionService/ResolveCompensations"
 	// ExecutionServiceRestartProcedure is the fully-qualified name of the ExecutionService's Restart
 	// RPC.
 	ExecutionServiceRestartProcedure = "/pawl.api.v1.ExecutionService/Restart"
@@ -224,6 +227,12 @@ func NewExecutionServiceClient(httpClient connect.HTTPClient, baseURL string, op
 			connect.WithSchema(executionServiceMethods.ByName("Compensate")),
 			connect.WithClientOptions(opts...),
 		),
+		resolveCompensations: connect.NewClient[v1.ResolveCompensationsRequest, v1.ResolveCompensationsResponse](
+			httpClient,
+			baseURL+ExecutionServiceResolveCompensationsProcedure,
+			connect.WithSchema(executionServiceMethods.ByName("ResolveCompensations")),
+			connect.WithClientOptions(opts...),
+		),
 		restart: connect.NewClient[v1.RestartExecutionRequest, v1.RestartExecutionResponse](
 			httpClient,
 			baseURL+ExecutionServiceRestartProcedure,
@@ -321,37 +330,38 @@ func NewExecutionServiceClient(httpClient connect.HTTPClient, baseURL string, op
 
 // executionServiceClient implements ExecutionServiceClient.
 type executionServiceClient struct {
-	start          *connect.Client[v1.StartExecutionRequest, v1.StartExecutionResponse]
-	get            *connect.Client[v1.GetExecutionRequest, v1.GetExecutionResponse]
-	find           *connect.Client[v1.FindExecutionRequest, v1.FindExecutionResponse]
-	list           *connect.Client[v1.ListExecutionsRequest, v1.ListExecutionsResponse]
-	startAndWait   *connect.Client[v1.StartAndWaitRequest, v1.StartAndWaitResponse]
-	wait           *connect.Client[v1.WaitExecutionRequest, v1.WaitExecutionResponse]
-	export         *connect.Client[v1.ExportExecutionsRequest, v1.ExportExecutionsResponse]
-	watch          *connect.Client[v1.WatchExecutionRequest, v1.WatchExecutionResponse]
-	stream         *connect.Client[v1.StreamExecutionRequest, v1.StreamExecutionResponse]
-	signal         *connect.Client[v1.SignalExecutionRequest, v1.SignalExecutionResponse]
-	pushMessage    *connect.Client[v1.PushMessageRequest, v1.PushMessageResponse]
-	pause          *connect.Client[v1.PauseExecutionRequest, v1.PauseExecutionResponse]
-	resume         *connect.Client[v1.ResumeExecutionRequest, v1.ResumeExecutionResponse]
-	terminate      *connect.Client[v1.TerminateExecutionRequest, v1.TerminateExecutionResponse]
-	cancel         *connect.Client[v1.CancelExecutionRequest, v1.CancelExecutionResponse]
-	compensate     *connect.Client[v1.CompensateExecutionRequest, v1.CompensateExecutionResponse]
-	restart        *connect.Client[v1.RestartExecutionRequest, v1.RestartExecutionResponse]
-	retry          *connect.Client[v1.RetryExecutionRequest, v1.RetryExecutionResponse]
-	rerun          *connect.Client[v1.RerunExecutionRequest, v1.RerunExecutionResponse]
-	skip           *connect.Client[v1.SkipExecutionRequest, v1.SkipExecutionResponse]
-	jump           *connect.Client[v1.JumpExecutionRequest, v1.JumpExecutionResponse]
-	upgrade        *connect.Client[v1.UpgradeExecutionRequest, v1.UpgradeExecutionResponse]
-	setVariables   *connect.Client[v1.SetExecutionVariablesRequest, v1.SetExecutionVariablesResponse]
-	resetCallbacks *connect.Client[v1.ResetExecutionCallbacksRequest, v1.ResetExecutionCallbacksResponse]
-	decide         *connect.Client[v1.DecideExecutionRequest, v1.DecideExecutionResponse]
-	delete         *connect.Client[v1.DeleteExecutionRequest, v1.DeleteExecutionResponse]
-	deleteTree     *connect.Client[v1.DeleteExecutionTreeRequest, v1.DeleteExecutionTreeResponse]
-	bulk           *connect.Client[v1.BulkExecutionsRequest, v1.BulkExecutionsResponse]
-	explain        *connect.Client[v1.ExplainExecutionRequest, v1.ExplainExecutionResponse]
-	inspect        *connect.Client[v1.InspectExecutionRequest, v1.InspectExecutionResponse]
-	session        *connect.Client[v1.SessionRequest, v1.SessionResponse]
+	start                *connect.Client[v1.StartExecutionRequest, v1.StartExecutionResponse]
+	get                  *connect.Client[v1.GetExecutionRequest, v1.GetExecutionResponse]
+	find                 *connect.Client[v1.FindExecutionRequest, v1.FindExecutionResponse]
+	list                 *connect.Client[v1.ListExecutionsRequest, v1.ListExecutionsResponse]
+	startAndWait         *connect.Client[v1.StartAndWaitRequest, v1.StartAndWaitResponse]
+	wait                 *connect.Client[v1.WaitExecutionRequest, v1.WaitExecutionResponse]
+	export               *connect.Client[v1.ExportExecutionsRequest, v1.ExportExecutionsResponse]
+	watch                *connect.Client[v1.WatchExecutionRequest, v1.WatchExecutionResponse]
+	stream               *connect.Client[v1.StreamExecutionRequest, v1.StreamExecutionResponse]
+	signal               *connect.Client[v1.SignalExecutionRequest, v1.SignalExecutionResponse]
+	pushMessage          *connect.Client[v1.PushMessageRequest, v1.PushMessageResponse]
+	pause                *connect.Client[v1.PauseExecutionRequest, v1.PauseExecutionResponse]
+	resume               *connect.Client[v1.ResumeExecutionRequest, v1.ResumeExecutionResponse]
+	terminate            *connect.Client[v1.TerminateExecutionRequest, v1.TerminateExecutionResponse]
+	cancel               *connect.Client[v1.CancelExecutionRequest, v1.CancelExecutionResponse]
+	compensate           *connect.Client[v1.CompensateExecutionRequest, v1.CompensateExecutionResponse]
+	resolveCompensations *connect.Client[v1.ResolveCompensationsRequest, v1.ResolveCompensationsResponse]
+	restart              *connect.Client[v1.RestartExecutionRequest, v1.RestartExecutionResponse]
+	retry                *connect.Client[v1.RetryExecutionRequest, v1.RetryExecutionResponse]
+	rerun                *connect.Client[v1.RerunExecutionRequest, v1.RerunExecutionResponse]
+	skip                 *connect.Client[v1.SkipExecutionRequest, v1.SkipExecutionResponse]
+	jump                 *connect.Client[v1.JumpExecutionRequest, v1.JumpExecutionResponse]
+	upgrade              *connect.Client[v1.UpgradeExecutionRequest, v1.UpgradeExecutionResponse]
+	setVariables         *connect.Client[v1.SetExecutionVariablesRequest, v1.SetExecutionVariablesResponse]
+	resetCallbacks       *connect.Client[v1.ResetExecutionCallbacksRequest, v1.ResetExecutionCallbacksResponse]
+	decide               *connect.Client[v1.DecideExecutionRequest, v1.DecideExecutionResponse]
+	delete               *connect.Client[v1.DeleteExecutionRequest, v1.DeleteExecutionResponse]
+	deleteTree           *connect.Client[v1.DeleteExecutionTreeRequest, v1.DeleteExecutionTreeResponse]
+	bulk                 *connect.Client[v1.BulkExecutionsRequest, v1.BulkExecutionsResponse]
+	explain              *connect.Client[v1.ExplainExecutionRequest, v1.ExplainExecutionResponse]
+	inspect              *connect.Client[v1.InspectExecutionRequest, v1.InspectExecutionResponse]
+	session              *connect.Client[v1.SessionRequest, v1.SessionResponse]
 }
 
 // Start calls pawl.api.v1.ExecutionService.Start.
@@ -480,6 +490,15 @@ func (c *executionServiceClient) Cancel(ctx context.Context, req *v1.CancelExecu
 // Compensate calls pawl.api.v1.ExecutionService.Compensate.
 func (c *executionServiceClient) Compensate(ctx context.Context, req *v1.CompensateExecutionRequest) (*v1.CompensateExecutionResponse, error) {
 	response, err := c.compensate.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// ResolveCompensations calls pawl.api.v1.ExecutionService.ResolveCompensations.
+func (c *executionServiceClient) ResolveCompensations(ctx context.Context, req *v1.ResolveCompensationsRequest) (*v1.ResolveCompensationsResponse, error) {
+	response, err := c.resolveCompensations.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
@@ -674,8 +693,13 @@ type ExecutionServiceHandler interface {
 	Cancel(context.Context, *v1.CancelExecutionRequest) (*v1.CancelExecutionResponse, error)
 	// Compensate runs the failed and remaining compensations of an execution that has ended without
 	// success. Each keeps its idempotency key. The execution then ends with its earlier status. Errors:
-	// conflict if it is running or has no such compensation, busy.
+	// conflict if it is running or has no such compensation, busy. Prefer ResolveCompensations, because
+	// this call also undoes work that may still be valid.
 	Compensate(context.Context, *v1.CompensateExecutionRequest) (*v1.CompensateExecutionResponse, error)
+	// ResolveCompensations runs or dismisses only the compensations that the request names. All others
+	// stay listed. It requires the feature "compensation_selection". Errors: conflict if a number is not
+	// listed, if the execution is compensating, or if run is set and the execution has not ended; busy.
+	ResolveCompensations(context.Context, *v1.ResolveCompensationsRequest) (*v1.ResolveCompensationsResponse, error)
 	// Restart runs a finished execution again from its first step, with the same id and input. Errors:
 	// conflict if it is running, not_restartable, busy.
 	Restart(context.Context, *v1.RestartExecutionRequest) (*v1.RestartExecutionResponse, error)
@@ -838,6 +862,12 @@ func NewExecutionServiceHandler(svc ExecutionServiceHandler, opts ...connect.Han
 		connect.WithSchema(executionServiceMethods.ByName("Compensate")),
 		connect.WithHandlerOptions(opts...),
 	)
+	executionServiceResolveCompensationsHandler := connect.NewUnaryHandlerSimple(
+		ExecutionServiceResolveCompensationsProcedure,
+		svc.ResolveCompensations,
+		connect.WithSchema(executionServiceMethods.ByName("ResolveCompensations")),
+		connect.WithHandlerOptions(opts...),
+	)
 	executionServiceRestartHandler := connect.NewUnaryHandlerSimple(
 		ExecutionServiceRestartProcedure,
 		svc.Restart,
@@ -964,6 +994,8 @@ func NewExecutionServiceHandler(svc ExecutionServiceHandler, opts ...connect.Han
 			executionServiceCancelHandler.ServeHTTP(w, r)
 		case ExecutionServiceCompensateProcedure:
 			executionServiceCompensateHandler.ServeHTTP(w, r)
+		case ExecutionServiceResolveCompensationsProcedure:
+			executionServiceResolveCompensationsHandler.ServeHTTP(w, r)
 		case ExecutionServiceRestartProcedure:
 			executionServiceRestartHandler.ServeHTTP(w, r)
 		case ExecutionServiceRetryProcedure:
@@ -1065,6 +1097,10 @@ func (UnimplementedExecutionServiceHandler) Cancel(context.Context, *v1.CancelEx
 
 func (UnimplementedExecutionServiceHandler) Compensate(context.Context, *v1.CompensateExecutionRequest) (*v1.CompensateExecutionResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.ExecutionService.Compensate is not implemented"))
+}
+
+func (UnimplementedExecutionServiceHandler) ResolveCompensations(context.Context, *v1.ResolveCompensationsRequest) (*v1.ResolveCompensationsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.ExecutionService.ResolveCompensations is not implemented"))
 }
 
 func (UnimplementedExecutionServiceHandler) Restart(context.Context, *v1.RestartExecutionRequest) (*v1.RestartExecutionResponse, error) {

@@ -270,16 +270,22 @@ class GetExecutionResponse(_message.Message):
     def __init__(self, execution: _Optional[_Union[Execution, _Mapping]] = ..., tasks: _Optional[_Iterable[_Union[_task_pb2.Task, _Mapping]]] = ..., next_serial: _Optional[int] = ..., position: _Optional[str] = ..., unread_messages: _Optional[_Iterable[_Union[UnreadMessage, _Mapping]]] = ..., compensations: _Optional[_Iterable[_Union[RemainingCompensation, _Mapping]]] = ...) -> None: ...
 
 class RemainingCompensation(_message.Message):
-    __slots__ = ("number", "name", "input", "earlier_round")
+    __slots__ = ("number", "name", "input", "earlier_round", "in_doubt", "reason", "idempotency_key")
     NUMBER_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     INPUT_FIELD_NUMBER: _ClassVar[int]
     EARLIER_ROUND_FIELD_NUMBER: _ClassVar[int]
+    IN_DOUBT_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    IDEMPOTENCY_KEY_FIELD_NUMBER: _ClassVar[int]
     number: int
     name: str
     input: str
     earlier_round: bool
-    def __init__(self, number: _Optional[int] = ..., name: _Optional[str] = ..., input: _Optional[str] = ..., earlier_round: bool = ...) -> None: ...
+    in_doubt: bool
+    reason: str
+    idempotency_key: str
+    def __init__(self, number: _Optional[int] = ..., name: _Optional[str] = ..., input: _Optional[str] = ..., earlier_round: bool = ..., in_doubt: bool = ..., reason: _Optional[str] = ..., idempotency_key: _Optional[str] = ...) -> None: ...
 
 class FindExecutionRequest(_message.Message):
     __slots__ = ("definition", "key", "scope", "read")
@@ -594,6 +600,34 @@ class CompensateExecutionResponse(_message.Message):
     warning: str
     def __init__(self, position: _Optional[str] = ..., compensations: _Optional[int] = ..., warning: _Optional[str] = ...) -> None: ...
 
+class ResolveCompensationsRequest(_message.Message):
+    __slots__ = ("execution_id", "reason", "request_id", "run", "dismiss", "build", "dry_run")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    RUN_FIELD_NUMBER: _ClassVar[int]
+    DISMISS_FIELD_NUMBER: _ClassVar[int]
+    BUILD_FIELD_NUMBER: _ClassVar[int]
+    DRY_RUN_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    reason: str
+    request_id: str
+    run: _containers.RepeatedScalarFieldContainer[int]
+    dismiss: _containers.RepeatedScalarFieldContainer[int]
+    build: str
+    dry_run: bool
+    def __init__(self, execution_id: _Optional[str] = ..., reason: _Optional[str] = ..., request_id: _Optional[str] = ..., run: _Optional[_Iterable[int]] = ..., dismiss: _Optional[_Iterable[int]] = ..., build: _Optional[str] = ..., dry_run: bool = ...) -> None: ...
+
+class ResolveCompensationsResponse(_message.Message):
+    __slots__ = ("position", "compensations", "warning")
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    COMPENSATIONS_FIELD_NUMBER: _ClassVar[int]
+    WARNING_FIELD_NUMBER: _ClassVar[int]
+    position: str
+    compensations: int
+    warning: str
+    def __init__(self, position: _Optional[str] = ..., compensations: _Optional[int] = ..., warning: _Optional[str] = ...) -> None: ...
+
 class CancelExecutionRequest(_message.Message):
     __slots__ = ("execution_id", "reason", "request_id", "force")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
@@ -679,7 +713,7 @@ class RetryExecutionResponse(_message.Message):
     def __init__(self, position: _Optional[str] = ..., warning: _Optional[str] = ..., plan: _Optional[_Union[_repair_pb2.RepairPlan, _Mapping]] = ...) -> None: ...
 
 class RerunExecutionRequest(_message.Message):
-    __slots__ = ("execution_id", "task_id", "task_input", "workflow_input", "correlation", "request_id", "reason", "dry_run", "result", "confirm", "require_confirmation", "discard_messages", "build")
+    __slots__ = ("execution_id", "task_id", "task_input", "workflow_input", "correlation", "request_id", "reason", "dry_run", "result", "confirm", "require_confirmation", "discard_messages", "all_later", "build")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     TASK_ID_FIELD_NUMBER: _ClassVar[int]
     TASK_INPUT_FIELD_NUMBER: _ClassVar[int]
@@ -692,6 +726,7 @@ class RerunExecutionRequest(_message.Message):
     CONFIRM_FIELD_NUMBER: _ClassVar[int]
     REQUIRE_CONFIRMATION_FIELD_NUMBER: _ClassVar[int]
     DISCARD_MESSAGES_FIELD_NUMBER: _ClassVar[int]
+    ALL_LATER_FIELD_NUMBER: _ClassVar[int]
     BUILD_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     task_id: str
@@ -705,8 +740,9 @@ class RerunExecutionRequest(_message.Message):
     confirm: str
     require_confirmation: bool
     discard_messages: bool
+    all_later: bool
     build: str
-    def __init__(self, execution_id: _Optional[str] = ..., task_id: _Optional[str] = ..., task_input: _Optional[str] = ..., workflow_input: _Optional[str] = ..., correlation: _Optional[str] = ..., request_id: _Optional[str] = ..., reason: _Optional[str] = ..., dry_run: bool = ..., result: _Optional[str] = ..., confirm: _Optional[str] = ..., require_confirmation: bool = ..., discard_messages: bool = ..., build: _Optional[str] = ...) -> None: ...
+    def __init__(self, execution_id: _Optional[str] = ..., task_id: _Optional[str] = ..., task_input: _Optional[str] = ..., workflow_input: _Optional[str] = ..., correlation: _Optional[str] = ..., request_id: _Optional[str] = ..., reason: _Optional[str] = ..., dry_run: bool = ..., result: _Optional[str] = ..., confirm: _Optional[str] = ..., require_confirmation: bool = ..., discard_messages: bool = ..., all_later: bool = ..., build: _Optional[str] = ...) -> None: ...
 
 class RerunExecutionResponse(_message.Message):
     __slots__ = ("position", "warning", "plan")
@@ -787,16 +823,18 @@ class UpgradeExecutionRequest(_message.Message):
     def __init__(self, execution_id: _Optional[str] = ..., version: _Optional[int] = ..., output: _Optional[str] = ..., input: _Optional[str] = ..., dry_run: bool = ..., request_id: _Optional[str] = ..., reason: _Optional[str] = ..., confirm: _Optional[str] = ..., require_confirmation: bool = ..., build: _Optional[str] = ...) -> None: ...
 
 class UpgradeExecutionResponse(_message.Message):
-    __slots__ = ("version", "skipped", "position", "plan")
+    __slots__ = ("version", "skipped", "position", "plan", "warning")
     VERSION_FIELD_NUMBER: _ClassVar[int]
     SKIPPED_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
     PLAN_FIELD_NUMBER: _ClassVar[int]
+    WARNING_FIELD_NUMBER: _ClassVar[int]
     version: int
     skipped: _containers.RepeatedScalarFieldContainer[str]
     position: str
     plan: _repair_pb2.RepairPlan
-    def __init__(self, version: _Optional[int] = ..., skipped: _Optional[_Iterable[str]] = ..., position: _Optional[str] = ..., plan: _Optional[_Union[_repair_pb2.RepairPlan, _Mapping]] = ...) -> None: ...
+    warning: str
+    def __init__(self, version: _Optional[int] = ..., skipped: _Optional[_Iterable[str]] = ..., position: _Optional[str] = ..., plan: _Optional[_Union[_repair_pb2.RepairPlan, _Mapping]] = ..., warning: _Optional[str] = ...) -> None: ...
 
 class SetExecutionVariablesRequest(_message.Message):
     __slots__ = ("execution_id", "variables", "append", "request_id", "reason")

@@ -24,7 +24,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x18pawl/api/v1/repair.proto\x12\x0bpawl.api.v1\"\xac\x01\n\nRepairPlan\x12\x0e\n\x06\x64igest\x18\x01 \x01(\t\x12\x1a\n\x12needs_confirmation\x18\x02 \x01(\x08\x12(\n\x06groups\x18\x03 \x03(\x0b\x32\x18.pawl.api.v1.RepairGroup\x12\x12\n\nincomplete\x18\x04 \x01(\x08\x12\x0f\n\x07summary\x18\x05 \x01(\t\x12\x14\n\x0c\x65xecution_id\x18\x06 \x01(\t\x12\r\n\x05notes\x18\x07 \x03(\t\"\xba\x02\n\x0bRepairGroup\x12/\n\x06\x61\x63tion\x18\x01 \x01(\x0e\x32\x1f.pawl.api.v1.RepairGroup.Action\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\x12\n\ndefinition\x18\x03 \x01(\t\x12\r\n\x05\x63ount\x18\x04 \x01(\r\x12\'\n\x05\x63\x61lls\x18\x05 \x03(\x0b\x32\x18.pawl.api.v1.PlannedCall\x12\x1a\n\x12needs_confirmation\x18\x06 \x01(\x08\x12\x0e\n\x06strict\x18\x07 \x01(\x08\"t\n\x06\x41\x63tion\x12\x16\n\x12\x41\x43TION_UNSPECIFIED\x10\x00\x12\x08\n\x04KEEP\x10\x01\x12\x0c\n\x08SAME_KEY\x10\x02\x12\x0b\n\x07NEW_KEY\x10\x03\x12\x11\n\rAFTER_FAILURE\x10\x04\x12\r\n\tREDELIVER\x10\x05\x12\x0b\n\x07\x44ISCARD\x10\x06\"\xbb\x01\n\x0bPlannedCall\x12\x0b\n\x03ref\x18\x01 \x01(\t\x12\x0f\n\x07task_id\x18\x02 \x01(\t\x12\x31\n\x07outcome\x18\x03 \x01(\x0e\x32 .pawl.api.v1.PlannedCall.Outcome\"[\n\x07Outcome\x12\x17\n\x13OUTCOME_UNSPECIFIED\x10\x00\x12\r\n\tCOMPLETED\x10\x01\x12\n\n\x06\x46\x41ILED\x10\x02\x12\x0b\n\x07UNKNOWN\x10\x03\x12\x0f\n\x0bNOT_STARTED\x10\x04\x42\x34Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x18pawl/api/v1/repair.proto\x12\x0bpawl.api.v1\"\xbe\x01\n\nRepairPlan\x12\x0e\n\x06\x64igest\x18\x01 \x01(\t\x12\x1a\n\x12needs_confirmation\x18\x02 \x01(\x08\x12(\n\x06groups\x18\x03 \x03(\x0b\x32\x18.pawl.api.v1.RepairGroup\x12\x12\n\nincomplete\x18\x04 \x01(\x08\x12\x0f\n\x07summary\x18\x05 \x01(\t\x12\x14\n\x0c\x65xecution_id\x18\x06 \x01(\t\x12\r\n\x05notes\x18\x07 \x03(\t\x12\x10\n\x08warnings\x18\x08 \x03(\t\"\xba\x02\n\x0bRepairGroup\x12/\n\x06\x61\x63tion\x18\x01 \x01(\x0e\x32\x1f.pawl.api.v1.RepairGroup.Action\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\x12\n\ndefinition\x18\x03 \x01(\t\x12\r\n\x05\x63ount\x18\x04 \x01(\r\x12\'\n\x05\x63\x61lls\x18\x05 \x03(\x0b\x32\x18.pawl.api.v1.PlannedCall\x12\x1a\n\x12needs_confirmation\x18\x06 \x01(\x08\x12\x0e\n\x06strict\x18\x07 \x01(\x08\"t\n\x06\x41\x63tion\x12\x16\n\x12\x41\x43TION_UNSPECIFIED\x10\x00\x12\x08\n\x04KEEP\x10\x01\x12\x0c\n\x08SAME_KEY\x10\x02\x12\x0b\n\x07NEW_KEY\x10\x03\x12\x11\n\rAFTER_FAILURE\x10\x04\x12\r\n\tREDELIVER\x10\x05\x12\x0b\n\x07\x44ISCARD\x10\x06\"\xbb\x01\n\x0bPlannedCall\x12\x0b\n\x03ref\x18\x01 \x01(\t\x12\x0f\n\x07task_id\x18\x02 \x01(\t\x12\x31\n\x07outcome\x18\x03 \x01(\x0e\x32 .pawl.api.v1.PlannedCall.Outcome\"[\n\x07Outcome\x12\x17\n\x13OUTCOME_UNSPECIFIED\x10\x00\x12\r\n\tCOMPLETED\x10\x01\x12\n\n\x06\x46\x41ILED\x10\x02\x12\x0b\n\x07UNKNOWN\x10\x03\x12\x0f\n\x0bNOT_STARTED\x10\x04\x42\x34Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -33,13 +33,13 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['DESCRIPTOR']._loaded_options = None
   _globals['DESCRIPTOR']._serialized_options = b'Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1'
   _globals['_REPAIRPLAN']._serialized_start=42
-  _globals['_REPAIRPLAN']._serialized_end=214
-  _globals['_REPAIRGROUP']._serialized_start=217
-  _globals['_REPAIRGROUP']._serialized_end=531
-  _globals['_REPAIRGROUP_ACTION']._serialized_start=415
-  _globals['_REPAIRGROUP_ACTION']._serialized_end=531
-  _globals['_PLANNEDCALL']._serialized_start=534
-  _globals['_PLANNEDCALL']._serialized_end=721
-  _globals['_PLANNEDCALL_OUTCOME']._serialized_start=630
-  _globals['_PLANNEDCALL_OUTCOME']._serialized_end=721
+  _globals['_REPAIRPLAN']._serialized_end=232
+  _globals['_REPAIRGROUP']._serialized_start=235
+  _globals['_REPAIRGROUP']._serialized_end=549
+  _globals['_REPAIRGROUP_ACTION']._serialized_start=433
+  _globals['_REPAIRGROUP_ACTION']._serialized_end=549
+  _globals['_PLANNEDCALL']._serialized_start=552
+  _globals['_PLANNEDCALL']._serialized_end=739
+  _globals['_PLANNEDCALL_OUTCOME']._serialized_start=648
+  _globals['_PLANNEDCALL_OUTCOME']._serialized_end=739
 # @@protoc_insertion_point(module_scope)

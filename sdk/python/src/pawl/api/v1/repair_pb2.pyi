@@ -7,7 +7,7 @@ from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Map
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class RepairPlan(_message.Message):
-    __slots__ = ("digest", "needs_confirmation", "groups", "incomplete", "summary", "execution_id", "notes")
+    __slots__ = ("digest", "needs_confirmation", "groups", "incomplete", "summary", "execution_id", "notes", "warnings")
     DIGEST_FIELD_NUMBER: _ClassVar[int]
     NEEDS_CONFIRMATION_FIELD_NUMBER: _ClassVar[int]
     GROUPS_FIELD_NUMBER: _ClassVar[int]
@@ -15,6 +15,7 @@ class RepairPlan(_message.Message):
     SUMMARY_FIELD_NUMBER: _ClassVar[int]
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     NOTES_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
     digest: str
     needs_confirmation: bool
     groups: _containers.RepeatedCompositeFieldContainer[RepairGroup]
@@ -22,7 +23,8 @@ class RepairPlan(_message.Message):
     summary: str
     execution_id: str
     notes: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, digest: _Optional[str] = ..., needs_confirmation: bool = ..., groups: _Optional[_Iterable[_Union[RepairGroup, _Mapping]]] = ..., incomplete: bool = ..., summary: _Optional[str] = ..., execution_id: _Optional[str] = ..., notes: _Optional[_Iterable[str]] = ...) -> None: ...
+    warnings: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, digest: _Optional[str] = ..., needs_confirmation: bool = ..., groups: _Optional[_Iterable[_Union[RepairGroup, _Mapping]]] = ..., incomplete: bool = ..., summary: _Optional[str] = ..., execution_id: _Optional[str] = ..., notes: _Optional[_Iterable[str]] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class RepairGroup(_message.Message):
     __slots__ = ("action", "name", "definition", "count", "calls", "needs_confirmation", "strict")
