@@ -14,17 +14,18 @@ import (
 
 // The optional features of a cluster.
 const (
-	featureBuilds         = "builds"
-	featureCheckpoints    = "checkpoints"
-	featureInlineSteps    = "inline_steps"
-	featureInteraction    = "interaction"
-	featureRepairs        = "repairs"
-	featureRequestContext = "request_context"
-	featureRerunResult    = "rerun_result"
-	featureStepDefaults   = "step_defaults"
-	featureTaskLogs       = "task_logs"
-	featureTools          = "tools"
-	featureTriggers       = "triggers"
+	featureBuilds                = "builds"
+	featureCheckpoints           = "checkpoints"
+	featureCompensationSelection = "compensation_selection"
+	featureInlineSteps           = "inline_steps"
+	featureInteraction           = "interaction"
+	featureRepairs               = "repairs"
+	featureRequestContext        = "request_context"
+	featureRerunResult           = "rerun_result"
+	featureStepDefaults          = "step_defaults"
+	featureTaskLogs              = "task_logs"
+	featureTools                 = "tools"
+	featureTriggers              = "triggers"
 )
 
 // enableTime is how long a client waits for a feature. A cluster that has just started enables its features

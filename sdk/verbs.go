@@ -267,7 +267,7 @@ func (e *Execution[Out]) ForceCancel(ctx context.Context, reason string) error {
 
 // Compensate starts the failed and remaining compensations of a finished execution, with their original idempotency
 // keys, and returns their number. Use Wait to wait for them. It returns ErrConflict if the execution is running or
-// has no such compensation.
+// has no such compensation. It also undoes work that may still be valid, so prefer ResolveCompensations.
 func (e *Execution[Out]) Compensate(ctx context.Context) (int, error) {
 	return e.CompensateWith(ctx, CompensateOptions{})
 }
@@ -277,7 +277,7 @@ type CompensateOptions struct {
 	// Build runs the compensations on this build instead of the execution's. It must declare them.
 	Build string
 	// DiscardEarlierRounds permanently deletes the compensations from before ContinueWith or a rerun with new input, so
-	// that those rounds stay in effect. Otherwise they run too.
+	// that those rounds stay in effect. Otherwise they run too. The call returns ErrConflict if a compensation is in doubt.
 	DiscardEarlierRounds bool
 }
 

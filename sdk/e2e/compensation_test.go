@@ -113,6 +113,30 @@ func TestCompensateCanDiscardEarlierRounds(t *testing.T) {
 	}
 }
 
+func TestResolveCompensationsChangesOnlyTheNamedOnes(t *testing.T) {
+	l := newLedger(newSite(t, 1))
+	f := pawl.NewFunction("rounds", func(c *pawl.Context, item string) (string, error) {
+		l.buy(c, item)
+		return "", pawl.ContinueWith(map[string]string{"book": "pen", "pen": "declined"}[item])
+	})
+	l.serve(f, l.pay, l.refund)
+	e := start(l.site, f, "book")
+	l.want(e, "FAILED", "book pen")
+	listed, err := e.Compensations(l.ctx)
+	if err != nil || len(listed) != 2 {
+		t.Fatalf("Compensations: got %v, %v; want 2", listed, err)
+	}
+	if err := e.ResolveCompensations(l.ctx, pawl.CompensationSelection{}); err == nil {
+		t.Fatal("an empty selection was accepted")
+	}
+	if err := e.ResolveCompensations(l.ctx, pawl.CompensationSelection{Run: []uint32{listed[1].Number}}); err != nil {
+		t.Fatal(err)
+	}
+	if n := l.want(e, "FAILED", "book pen -book").FailedCompensations; n != 1 {
+		t.Errorf("got %d failed compensations, want 1", n)
+	}
+}
+
 func TestContinuePolicySelectsTheCompensations(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

@@ -111,6 +111,26 @@ def test_compensate_can_leave_earlier_rounds_in_effect(discard: bool, refunds: l
     assert mails == refunds
 
 
+def test_compensate_changes_only_the_named_compensations() -> None:
+    run = subscription.start(-1)
+    failure_of(run.result)
+    assert [(c.number, c.earlier_round) for c in run.compensations()] == [(3, True), (2, True), (1, True)]
+    invalid: list[dict[str, Any]] = [
+        {"run": []},
+        {"run": None},
+        {"dismiss": "1"},
+        {"run": [1], "discard_earlier_rounds": True},
+    ]
+    for options in invalid:
+        with pytest.raises(ValueError, match=r"run|dismiss"):
+            run.compensate(**options)
+    assert run.compensate(run=[2], dismiss=[3]) == 1
+    failure_of(run.result)
+    with pytest.raises(pawl.Conflict, match="does not list compensation 2"):
+        run.compensate(run=[2])
+    assert mails == ["refund 2", "refund 0"] and [c.number for c in run.compensations()] == [1]
+
+
 @strict
 def alerting() -> None:
     try:

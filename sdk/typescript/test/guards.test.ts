@@ -116,6 +116,27 @@ test('compensate can leave earlier rounds in effect', async (t) => {
   assert.deepEqual([(await run.get()).failedCompensations, refunded], [0, [2]])
 })
 
+test('compensate changes only the named compensations', async (t) => {
+  const refunded: number[] = []
+  const refund = pawl.step('refund_period', (month: number) => void refunded.push(month))
+  const f = pawl.fn('membership', async (month: number) => {
+    pawl.compensate(refund, month)
+    if (month === 4) throw new pawl.Terminal('declined')
+    return pawl.continueWith(month + 1)
+  })
+  work(t, { address, serve: [f, refund] })
+  const run = await client.start(f, 1)
+  const listed = async () => (await run.compensations()).map(({ number }) => number)
+  await assert.rejects(run.result(), { status: 'FAILED' })
+  assert.deepEqual(await listed(), [3, 2, 1])
+  for (const options of [{ run: [] }, { run: undefined }, { dismiss: [1.5] }, { run: [1], discardEarlierRounds: true }])
+    await assert.rejects(run.compensate(options), TypeError)
+  assert.equal(await run.compensate({ run: [2], dismiss: [3] }), 1)
+  await assert.rejects(run.result(), { status: 'FAILED' })
+  await assert.rejects(run.compensate({ run: [2] }), { code: 'conflict' })
+  assert.deepEqual([await listed(), refunded], [[1], [4, 2]])
+})
+
 test('a running step sees a cancellation, but is not aborted', async (t) => {
   const started = gate()
   const watch = pawl.step('watch', async () => {

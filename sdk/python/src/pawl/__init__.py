@@ -23,6 +23,7 @@ from pawl._calls import (
     wait_for,
 )
 from pawl._client.client import AsyncClient, Client
+from pawl._client.compensations import RemainingCompensation
 from pawl._client.execution import AsyncExecution, Execution
 from pawl._client.records import Change, Chunk, ExecutionInfo, ScheduleInfo, TaskInfo, UncertainCall, WaitReason
 from pawl._context import context
@@ -92,7 +93,7 @@ __all__ = [
     "Canceled", "Change", "Chunk", "Client", "ClusterError", "Conflict", "Cron", "Dropped", "Endpoint", "EntityRef",
     "Event", "Execution", "ExecutionFailed", "ExecutionInfo", "Failure", "Finding", "Function", "Future", "InlineStep",
     "LeaseLost", "Misconfigured", "NotFound", "Overloaded", "PawlError", "PayloadError", "PayloadKeys",
-    "PermissionDenied", "PlannedCall", "RemainingEffect",
+    "PermissionDenied", "PlannedCall", "RemainingCompensation", "RemainingEffect",
     "Remote", "RepairGroup", "RepairPlan", "Replay", "ReplayCall", "Request",
     "RequestType", "Retries", "RetryAfter", "ScheduleInfo", "Sealed", "Signal", "Snooze", "Stall", "Step", "StepFailed",
     "Target", "TaskInfo", "TaskLogHandler", "Terminal", "TimedOut", "Unauthenticated", "Unavailable", "UncertainCall",

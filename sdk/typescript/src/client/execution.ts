@@ -13,6 +13,7 @@ import type { Signal } from '../signal.js'
 import type { JsonObject } from '../types.js'
 import { refuseInFunction } from './api.js'
 import type { Client } from './client.js'
+import { type RemainingCompensation, remainingCompensation, selectionOf } from './compensations.js'
 import { type Change, changes, type Chunk, chunks } from './follow.js'
 import { type ExecutionInfo, executionInfo, type Status, statusName, type TaskInfo, taskInfo } from './info.js'
 import { nameList, type RerunOptions, type RestartOptions, type RetryOptions, type UpgradeOptions } from './repairs.js'
@@ -222,23 +223,43 @@ export class Execution<Out = JsonObject> {
     await this.api.cancel({ ...this.request(options), force: options.force }, options)
   }
 
+  /** Returns the first 1,000 compensations that have failed or did not run. */
+  async compensations(options: CallOptions = {}): Promise<RemainingCompensation[]> {
+    const { compensations } = await this.api.get({ executionId: this.id, compensations: true }, options)
+    return compensations.map(remainingCompensation)
+  }
+
   /**
-   * Runs the failed and remaining compensations of a finished execution again, and returns their number.
+   * Runs or dismisses compensations that have failed or did not run, and returns the number that will run. Name them
+   * by the numbers that {@link Execution.compensations} returns. All others stay listed. Without `run` and `dismiss`,
+   * all compensations run, even if their work is still valid.
    *
-   * @param options - `build` runs the compensations on that build, instead of the execution's build.
+   * @param options - `run` lists the compensations to run, which needs a finished execution. A failed one keeps its
+   * idempotency key. `dismiss` lists those to delete permanently, without running them.
+   * `build` runs the compensations on that build, instead of the execution's build.
    * `discardEarlierRounds` permanently deletes the compensations from before `continueWith` or a rerun with new input,
-   * so that those rounds stay in effect. Otherwise they run too.
+   * and runs the others. It is refused if one is in doubt, so prefer `run` and `dismiss`.
+   * @throws TypeError if `run` and `dismiss` name no compensation, or are combined with `discardEarlierRounds`.
    * @throws {@link PawlError} with the code `conflict` if the execution is running or has no such compensation.
    */
   async compensate(
-    options: OperationOptions & { build?: string; discardEarlierRounds?: boolean } = {},
+    options: OperationOptions & {
+      run?: readonly number[]
+      dismiss?: readonly number[]
+      build?: string
+      discardEarlierRounds?: boolean
+    } = {},
   ): Promise<number> {
     refuseInFunction({ name: 'Compensate' })
+    const selection = selectionOf(options)
     const { build, discardEarlierRounds } = options
     if (build) await requireFeature(this.client.connection, 'builds', options)
     // An older cluster would ignore the field, and undo those rounds.
     if (discardEarlierRounds) await requireFeature(this.client.connection, 'repairs', options)
-    const response = await this.api.compensate({ ...this.request(options), build, discardEarlierRounds }, options)
+    if (selection) await requireFeature(this.client.connection, 'compensation_selection', options)
+    const response = selection
+      ? await this.api.resolveCompensations({ ...this.request(options), build, ...selection }, options)
+      : await this.api.compensate({ ...this.request(options), build, discardEarlierRounds }, options)
     this.repaired(response)
     return response.compensations
   }

@@ -17,6 +17,7 @@ export type Feature =
   | 'tools'
   | 'repairs'
   | 'builds'
+  | 'compensation_selection'
 
 const descriptions: Partial<Record<Feature, string>> = {
   interaction: ' (requests, entities, callbacks, delays and call options)',

@@ -6,12 +6,14 @@ import os
 import time
 from collections.abc import AsyncGenerator, Iterable, Iterator, Mapping
 from contextlib import aclosing
+from types import EllipsisType
 from typing import Any, Generic, Literal, TypeVar, overload
 from urllib.parse import quote
 
 from google.protobuf.message import Message
 
 from pawl._client.blocking import blocking, iterating
+from pawl._client.compensations import RemainingCompensation, selection_request
 from pawl._client.link import Link
 from pawl._client.records import (
     Change,
@@ -206,27 +208,50 @@ class AsyncExecution(Generic[T]):
         """
         await self._write(pb.CancelExecutionRequest(execution_id=self.id, reason=reason, force=force))
 
-    async def compensate(self, reason: str = "", *, build: str = "", discard_earlier_rounds: bool = False) -> int:
-        """Runs the failed and skipped compensations of an execution that has ended, and returns their number.
+    async def compensations(self) -> list[RemainingCompensation]:
+        """Returns the first 1,000 compensations that have failed or did not run."""
+        response = await self._link.call(pb.GetExecutionRequest(execution_id=self.id, compensations=True))
+        return [RemainingCompensation._of(c) for c in response.compensations]
+
+    async def compensate(
+        self,
+        reason: str = "",
+        *,
+        run: Iterable[int] | EllipsisType = ...,
+        dismiss: Iterable[int] | EllipsisType = ...,
+        build: str = "",
+        discard_earlier_rounds: bool = False,
+    ) -> int:
+        """Runs or dismisses compensations that have failed or did not run, and returns the number that will run.
+
+        Name them by the numbers that `compensations` returns. All others stay listed. Without `run` and `dismiss`,
+        all compensations run, even if their work is still valid.
 
         Args:
             reason: A note for the execution's history.
+            run: The compensations to run. A failed one keeps its idempotency key. The execution must have ended.
+            dismiss: The compensations to delete permanently, without running them.
             build: A build to run the compensations on, instead of the execution's build.
             discard_earlier_rounds: Permanently deletes the compensations from before `continue_with` or a rerun with
-                new input, so that those rounds stay in effect. Otherwise they run too.
+                new input, and runs the others. It is refused if one is in doubt. Prefer `run` and `dismiss`.
 
         Raises:
+            ValueError: `run` and `dismiss` name no compensation, or are combined with `discard_earlier_rounds`.
             Conflict: The execution is running or has no such compensation, or the build does not declare one.
         """
+        request: Message = pb.CompensateExecutionRequest(
+            execution_id=self.id, reason=reason, build=build, discard_earlier_rounds=discard_earlier_rounds
+        )
+        if run is not ... or dismiss is not ...:
+            if discard_earlier_rounds:
+                raise ValueError("discard_earlier_rounds: cannot be combined with run or dismiss")
+            request = selection_request(self.id, reason, build, run, dismiss)
+            await self._link.require("compensation_selection")
         if build:
             await self._link.require("builds")
         if discard_earlier_rounds:  # An older cluster would ignore the field, and undo those rounds.
             await self._link.require("repairs")
-        response = await self._write(
-            pb.CompensateExecutionRequest(
-                execution_id=self.id, reason=reason, build=build, discard_earlier_rounds=discard_earlier_rounds
-            )
-        )
+        response = await self._write(request)
         if response.warning:
             log.warning("execution %s: %s", self.id, response.warning)
         return int(response.compensations)
@@ -683,6 +708,7 @@ class Execution(Generic[T]):
     stream = iterating(AsyncExecution.stream)
     watch = iterating(AsyncExecution.watch)
     cancel = blocking(AsyncExecution.cancel)
+    compensations = blocking(AsyncExecution.compensations)
     compensate = blocking(AsyncExecution.compensate)
     terminate = blocking(AsyncExecution.terminate)
     pause = blocking(AsyncExecution.pause)
