@@ -48,26 +48,40 @@ test('an operator finds a stalled function, forces its end, and repeats its fail
   await notice('Compensations failed').getByRole('link').click()
   await expect(row(page, 'billing')).toContainText('Not undone')
   await page.goto(`/executions/${id}`)
-  await act(page, 'Compensate')
+  await button(page, 'Compensate').click()
+  await expect(page.getByRole('dialog')).toContainText(/"cents":100.*idempotency key.*account closed/)
+  await page.getByRole('dialog').getByLabel('1. refund').selectOption('Run')
+  await expect(page.getByRole('dialog')).toContainText('This runs 1 compensation')
+  await button(page.getByRole('dialog'), 'Compensate').click()
   await pawl.work('refund')
   await expect(notice('Compensations have run')).toBeVisible()
   await expect(button(page, 'Compensate')).toHaveCount(0)
 })
 
-test('an operator chooses whether Compensate undoes the earlier rounds of a function', async ({ page, pawl }) => {
+test('an operator runs one compensation, dismisses another, and leaves the third', async ({ page, pawl }) => {
   const id = await startFunction(pawl, 'membership')
-  const calls = [{ kind: 'CALL_KIND_COMPENSATION' as const, ref: 'compensate.repay', name: 'repay', input: '{}' }]
+  const calls = [1, 2, 3].map((month) => ({
+    kind: 'CALL_KIND_COMPENSATION' as const,
+    ref: `compensate.repay__${month}`,
+    name: 'repay',
+    input: JSON.stringify({ month }),
+  }))
   await runFunction(pawl, 'membership', { advance: { protocol: 2, calls, continue: { input: '{}' } } })
   await pawl.call('Execution.Terminate', { executionId: id })
   await page.goto(`/executions/${id}`)
   await button(page, 'Compensate').click()
   const dialog = page.getByRole('dialog')
   await expect(dialog.locator('select:invalid')).toHaveCount(1)
-  await dialog.getByLabel('Earlier rounds').selectOption('Leave them in effect permanently')
+  await dialog.getByLabel('{"month":2}').selectOption('Run')
+  await dialog.getByLabel('{"month":1}').selectOption('Dismiss')
+  await expect(dialog).toContainText('This runs 1 compensation, and permanently dismisses 1')
+  expect(await accessibilityProblems(page)).toEqual([])
   await button(dialog, 'Compensate').click()
-  await expect(button(page, 'Compensate')).toHaveCount(0)
+  await pawl.work('repay')
   await expect(badge(page)).toHaveText(['Terminated'])
-  await expect(page.getByText('discarded 1 compensation of earlier rounds')).toBeVisible()
+  await expect(page.getByText('dismissed 1 compensation: 1 (repay)')).toBeVisible()
+  const { compensations } = await pawl.call('Execution.Get', { executionId: id, compensations: true })
+  expect(compensations?.map(({ input }) => input)).toEqual(['{"month":3}'])
 })
 
 test('a step without a document has a page with the defaults of steps', async ({ page, pawl, expected }) => {

@@ -92,8 +92,8 @@ export function CompensationOutcome({ run: { execution = {} } }: { run: Inspecte
       {failedCompensations ? (
         <Notice tone="bad">
           <strong>
-            {plural(failedCompensations, 'compensation')} failed or did not run. Fix the cause, and use Compensate
-            {!ended && ' when the execution has ended'}.
+            {plural(failedCompensations, 'compensation')} failed or did not run. Use Compensate to run or dismiss each
+            one.
           </strong>
           <StepList of={listIn(output, 'pawl.failed_compensations')} />
         </Notice>

@@ -3,7 +3,7 @@ import { go } from '../address'
 import { waitingTask } from '../api/access'
 import { call, requireFeature } from '../api/call'
 import type { BulkExecutionsRequest, Execution, Task, TaskStatus, WaitReason } from '../api/types'
-import { plural, shortId } from '../format'
+import { shortId } from '../format'
 import { title } from '../graph/kinds'
 import { asObject, fieldsOf } from '../json'
 import { executionOf } from '../search/links'
@@ -11,6 +11,7 @@ import { type Action, payloadField, reasonField } from '../ui/action'
 import type { Field } from '../ui/form'
 import { Notice } from '../ui/status'
 import { command } from '../ui/text'
+import { compensate } from './compensate'
 import { confirmRepeat } from './failure-workflow'
 import { parkedActions } from './parked'
 import { rerun, rerunWithResult, retryCall, retryOrRestart, upgrade } from './repairs'
@@ -302,32 +303,6 @@ function cancelActions({ id: executionId = '', canceling, stalled }: Execution, 
     true,
   )
   return canceling || stalled ? [request, forced] : [request]
-}
-
-function compensate({ id: executionId, earlierRoundCompensations = 0 }: Execution, subject: string): Action {
-  const earlierRounds: Field = {
-    label: 'Earlier rounds',
-    options: ['', 'discard', 'undo'],
-    labels: { '': 'Choose…', discard: 'Leave them in effect permanently', undo: 'Undo them too' },
-    hint: `The work of these rounds may still be valid. Undoing them runs ${plural(earlierRoundCompensations, 'compensation')}. To list or select them, add --dry-run to the command.`,
-    required: true,
-    when: () => earlierRoundCompensations > 0,
-  }
-  return {
-    label: 'Compensate',
-    subject,
-    look: 'primary',
-    operation: 'Execution.Compensate',
-    says: 'The compensations that failed or did not run are run now. A failed one keeps its idempotency key. The execution then ends with its current status.',
-    fields: { earlierRounds, reason: reasonField },
-    command: ({ earlierRounds, reason }) =>
-      command('execution compensate', [executionId], { 'discard-earlier-rounds': earlierRounds === 'discard', reason }),
-    run: async ({ earlierRounds, reason }, requestId) => {
-      const discardEarlierRounds = earlierRounds === 'discard' || undefined
-      if (discardEarlierRounds) await requireFeature('repairs', 'Earlier rounds')
-      await call('Execution.Compensate', { executionId, discardEarlierRounds, reason, requestId })
-    },
-  }
 }
 
 function sendMessage(executionId: string, subject: string): Action {

@@ -1,4 +1,4 @@
-import type { ComponentChildren } from 'preact'
+import type { ComponentChildren, JSX } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
 import { newRequestId } from '../api/call'
 import { once, useLive } from '../api/live'
@@ -11,6 +11,8 @@ export interface Field {
   labels?: Partial<Record<string, string>>
   /** Reads more options, which are appended to labels. The field is hidden until there is more than one option. */
   loadOptions?: () => Promise<Record<string, string>>
+  /** Replaces the label and the input. */
+  control?: (props: InputProps) => JSX.Element
   /** While this returns false, the field is hidden and its value is empty. */
   when?: (values: Values) => boolean
   initial?: string
@@ -53,7 +55,7 @@ export function useFields(fields = noFields) {
   const inputs = Object.entries(fields)
     .filter(([, { when }]) => !when || when(values))
     .map(([name, field]) => {
-      const Control = field.loadOptions ? LoadedSelect : Input
+      const Control = field.control ?? (field.loadOptions ? LoadedSelect : Input)
       return (
         <Control
           key={name}
@@ -66,7 +68,7 @@ export function useFields(fields = noFields) {
   return { values, inputs, requestId: useMemo(newRequestId, [entered]) }
 }
 
-interface InputProps {
+export interface InputProps {
   field: Field
   value: string
   onChange: (value: string) => void
