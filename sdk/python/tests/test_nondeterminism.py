@@ -1,4 +1,4 @@
-"""Reports about network I/O and randomness in function code, without a server."""
+"""Reports about network I/O and randomness in function code."""
 
 import asyncio
 import logging
@@ -7,7 +7,9 @@ import pickle
 import random
 import secrets
 import socket
+import subprocess
 from random import randint
+from unittest import mock
 from urllib.request import ProxyHandler, build_opener
 from uuid import UUID, uuid4
 
@@ -16,12 +18,13 @@ from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor, SpanExporter
 from pydantic import BaseModel, Field
 from recorded import Execution
+from support import DEADLINE, python
 
 import pawl
 from pawl._replay.branches import current_branch
-from pawl._replay.nondeterminism import watch_nondeterminism
+from pawl._replay.guards import install_guards
 
-watch_nondeterminism()
+install_guards()
 
 
 class Ticket(BaseModel):
@@ -38,7 +41,17 @@ def listener():
 
 @pytest.mark.parametrize(
     "draw",
-    [lambda: randint(1, 9), lambda: random.random(), lambda: uuid4(), lambda: secrets.token_hex(), lambda: Ticket()],
+    [
+        lambda: randint(1, 9),
+        lambda: random.random(),
+        lambda: uuid4(),
+        lambda: secrets.token_hex(),
+        lambda: Ticket(),
+        lambda: os.urandom(1),
+        lambda: random.getrandbits(1),
+        lambda: random.randbytes(1),
+        lambda: random.SystemRandom().random(),
+    ],
 )
 def test_a_strict_function_stalls_at_the_line_that_draws(draw):
     assert f"draws a random value at {__file__}:{draw.__code__.co_firstlineno}," in Execution(draw, strict=True).fault
@@ -87,6 +100,49 @@ def test_a_module_can_be_exempted(monkeypatch):
 def test_wrapped_sources_work_like_builtins():
     assert len(type("Tokens", (), {"source": os.urandom})().source(4)) == 4
     assert pickle.loads(pickle.dumps(os.urandom)) is os.urandom
+
+
+@pytest.mark.parametrize("kind", ["strict", "plain"])
+def test_a_step_sees_the_original_objects(kind, cluster):
+    with python(cluster.address, "untouched.py", kind, stderr=subprocess.PIPE) as process:
+        errors = process.communicate(timeout=DEADLINE)[1]
+    assert process.returncode == 0, errors
+
+
+def test_a_worker_without_strict_functions_still_warns(cluster):
+    program = """
+import random, socket, pawl
+server = socket.create_server(("127.0.0.1", 0))
+@pawl.function
+def lottery() -> None:
+    random.randint(1, 9)
+    socket.create_connection(server.getsockname()).close()
+with pawl.Worker():
+    lottery.run()
+"""
+    with python(cluster.address, "-c", program, stderr=subprocess.PIPE) as process:
+        errors = process.communicate(timeout=DEADLINE)[1]
+    assert "lottery: the function draws a random value at <string>:6," in errors
+    assert "lottery: the function uses the network at <string>:7," in errors
+
+
+def test_a_mock_replaces_a_source_until_it_is_removed():
+    with mock.patch("random.random", return_value=0.5):
+        assert Execution(lambda: random.random(), strict=True).returned(0.5)
+    assert "draws a random value" in Execution(lambda: random.random(), strict=True).fault
+
+
+def test_a_line_that_the_interpreter_has_optimized_still_stalls():
+    def draw():
+        return random.random()
+
+    for _ in range(10_000):
+        draw()
+    assert "draws a random value" in Execution(draw, strict=True).fault
+
+
+def test_a_pickled_module_is_imported_again():
+    assert pickle.loads(pickle.dumps(random)) is random
 
 
 def test_a_write_to_an_open_async_connection_is_reported(listener):

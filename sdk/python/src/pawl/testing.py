@@ -35,6 +35,7 @@ from pawl._payload import Signature, to_json
 from pawl._repeats import RepeatWatcher
 from pawl._replay.invocation import Code
 from pawl._replay.records import CHILD, PROTOCOL
+from pawl._replay.sampler import TEST_EVENTS, Samplers
 from pawl._resources import ResourceOption
 from pawl._set_order import SetOrder
 from pawl._step_environment import StepEnvironment
@@ -128,6 +129,7 @@ class Sandbox:
 
     While it is open, it is the cluster of `function.start` and of new clients. The worker starts with the first
     execution. It replays after every result, and a stalled or non-deterministic function fails the test.
+    A read of the system clock in function code only logs a warning, which pytest also shows in its summary.
     The server binary is PAWL_BINARY, or else that of the server wheel, or else `pawl` on the PATH.
 
     Mocks, crashes and replay checks also apply to each `pawl.Worker` that this process starts in the sandbox. Such a
@@ -182,6 +184,7 @@ class Sandbox:
         self._own: Service | None = None  # the current run of the sandbox's worker
         self._applications: list[Service] = []  # the runs of the application's workers
         self._set_order = SetOrder()
+        self._samplers = Samplers(TEST_EVENTS)
         self._injector: Injector | None = None  # set during a run of explore
         self._explored_keys: list[str] = []  # the ids of the keyed executions of the last such run
         self._closed = False
@@ -476,6 +479,7 @@ class Sandbox:
         options.on_stall, options.intercept = on_stall, self._intercept
         options.intercept_function = self._intercept_function
         options.crashes_after, options.on_crash = self._crashes_after, self._on_crash
+        program.functions = self._samplers.attach(program.functions)
         with self._lock:
             if self._replay:
                 self._set_order.instrument(c.body for c in program.functions.values() if c.body is not _any_arguments)

@@ -15,8 +15,8 @@ from pawl._recording.matcher import COMPARED, Overrides, RecordingMatcher
 from pawl._recording.outcome import Replay, ReplayCall, Status
 from pawl._replay.entity_state import ENTITY_KEY, ENTITY_RECORD
 from pawl._replay.foreign_threads import watch_threads
+from pawl._replay.guards import guard_strict_functions
 from pawl._replay.invocation import Code, Invocation, silence_replays
-from pawl._replay.nondeterminism import watch_nondeterminism
 from pawl._replay.records import (
     AGAIN,
     CANCELED,
@@ -95,7 +95,7 @@ def replay(
         return Replay("waiting", reason="the method has not obtained the lock of its entity")
     silence_replays()
     watch_threads()
-    watch_nondeterminism()
+    guard_strict_functions([code])
     matcher = RecordingMatcher(declares(steps, functions.values()), code.dropped, recorded, overrides, break_at)
     return _Player(code, recorded, overrides, matcher).play(steps, Resources(resources))
 

@@ -40,6 +40,19 @@ class Runnable(Protocol):
     def resume(self) -> None: ...
 
 
+class CodeSampler(Protocol):
+    """Observes the code of a function; see sampler.py."""
+
+    def has_budget(self) -> bool:
+        """Reports whether a new run should use the sampler."""
+
+    def start(self, machine: Machine) -> None:
+        """Must be called before the current thread runs function code."""
+
+    def stop(self) -> None:
+        """Must be called before the current thread waits or does other work."""
+
+
 class Branch:
     inline = True
     asynchronous = False  # The code of the branch awaits its calls.
@@ -210,10 +223,14 @@ class ThreadBranch(Branch):
         self._turn.acquire()
 
     async def park(self) -> None:
+        if (sampler := self.machine.sampler) is not None:
+            sampler.stop()
         if not self.machine.dispatch(self):
             self._turn.acquire()
         self._queued = False
         self.machine.thread = threading.get_ident()
+        if sampler is not None:
+            sampler.start(self.machine)
 
     def resume(self) -> None:
         if self.started:
@@ -228,7 +245,11 @@ class ThreadBranch(Branch):
     def _run(self) -> None:
         self._queued = False
         self.machine.thread = threading.get_ident()
+        if (sampler := self.machine.sampler) is not None:
+            sampler.start(self.machine)
         self._context.run(run_to_end, self._main())
+        if sampler is not None:
+            sampler.stop()
         self.machine.dispatch()
 
 

@@ -365,11 +365,15 @@ class _Callback(asyncio.Handle):
             return
         loop = self._loop
         asyncio._set_running_loop(loop)
+        if (sampler := loop.machine.sampler) is not None:
+            sampler.start(loop.machine)
         try:
             self._run()
         except BaseException as error:
             loop.machine.stall(explain(error), error=error)
         finally:
+            if sampler is not None:
+                sampler.stop()
             loop.group_is_failing, loop.batch = False, None
             asyncio._set_running_loop(None)
             if loop.wakeups or loop.polls:

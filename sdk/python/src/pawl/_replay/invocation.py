@@ -13,7 +13,7 @@ from pawl._context import NO_CONTEXT, current_context
 from pawl._error_report import error_output, error_reason
 from pawl._errors import BadSignal, CallError, Canceled, PayloadError, Terminal
 from pawl._payload import Signature, encode, explain, shorten
-from pawl._replay.branches import Branch, Stop
+from pawl._replay.branches import Branch, CodeSampler, Stop
 from pawl._replay.defaults import decode_input
 from pawl._replay.entity_state import ENTITY_RECORD, EntityState, split_key
 from pawl._replay.entity_version import FIRST_VERSION, StateVersion
@@ -57,6 +57,7 @@ class Code:
     rules: str | None = None
     strict_steps: Collection[str] = ()  # the names of the strict steps that the worker serves
     state_version: StateVersion = FIRST_VERSION
+    sampler: CodeSampler | None = None
 
     @functools.cached_property
     def selected_rules(self) -> FunctionRules:
@@ -107,6 +108,8 @@ class Invocation:
         self.machine = Machine(matcher, calls, known, code.asynchronous)
         self.machine.strict, self.machine.rules = code.strict, code.selected_rules
         self.machine.input = input
+        if code.sampler is not None and code.sampler.has_budget():
+            self.machine.sampler = code.sampler
         self.machine.size += code.entity is not None
         self.machine.spawn(None, self._main)
 

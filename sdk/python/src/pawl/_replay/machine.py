@@ -12,7 +12,7 @@ from pawl._errors import CallError, Canceled
 from pawl._replay.abandoned import AbandonedWaits
 from pawl._replay.arrivals import Arrivals
 from pawl._replay.batch import NO_SCHEDULE, Schedule
-from pawl._replay.branches import Body, Branch, InlineBranch, Runnable, ThreadBranch, start_turn
+from pawl._replay.branches import Body, Branch, CodeSampler, InlineBranch, Runnable, ThreadBranch, start_turn
 from pawl._replay.event_loop import EventLoop, TaskBranch
 from pawl._replay.failures import link_to_batch
 from pawl._replay.journal import Journal
@@ -94,6 +94,7 @@ class Machine:
         "pinned",
         "replay_again",
         "runnable",
+        "sampler",
         "size",
         "skipped_work",
         "stop_at",
@@ -129,6 +130,7 @@ class Machine:
         self.rules = RULES_0_4
         self.rules_matter = ""  # describes something that the function does, and on which the releases differ
         self.warnings: set[str] = set()  # problems in the code that the worker has not logged yet
+        self.sampler: CodeSampler | None = None
         self.received = 0  # the highest entry that has been delivered
         self.unread_errors: dict[Promise, BaseException] = {}  # of branches whose outcome no code has read
         self.outbox: Queue = deque()

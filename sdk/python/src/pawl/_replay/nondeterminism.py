@@ -1,129 +1,128 @@
-"""Reports network I/O and unrecorded randomness in function code. A replay would repeat one, and change the other."""
+"""Finds the line of function code that is responsible for network I/O, a random value or a read of the clock.
 
-import functools
-import inspect
+guards.py and sampler.py detect the calls. docs/internals/sdk-checks.md describes both.
+"""
+
+import datetime
+import enum
 import os
 import random
 import socket
-import ssl
-import sys
-import threading
-from collections.abc import Callable, Iterator
-from types import FrameType
-from typing import Any
+import time
+from collections.abc import Iterator
+from dataclasses import dataclass
+from types import BuiltinFunctionType, FrameType
 
-from pawl._replay.branches import Branch, current_branch
 from pawl._replay.event_loop import waiting_frames
-from pawl._replay.invocation import current_invocation
+from pawl._replay.ownership import Owner, module_of, owner_of
 
-_NETWORK = "uses the network at {}, and every replay repeats that; move the call into a step"
-_RANDOM = (
-    "draws a random value at {}, and a replay gets another one; use pawl.random() or pawl.uuid(), or draw it in a step"
-)
 _WAKEUPS = ("call_soon_threadsafe", "_make_self_pipe")
 _UNCHECKED_VARIABLE = "PAWL_UNCHECKED_MODULES"
 
-# These modules, and the callbacks that they run, may use the network and random values.
+# These modules, and the callbacks that they run, may use the network, random values and the clock.
 _TELEMETRY = (
     "logging loguru structlog opentelemetry logfire sentry_sdk ddtrace datadog statsd newrelic elasticapm "
     "prometheus_client langfuse langsmith agents.tracing importlib debugpy"
 )
 # The defaults that these modules generate are recorded.
 _DECODERS = ("pawl._payload", "pawl._values", "pawl._replay.defaults", "pawl._replay.entity_")
-# These modules return a random value to their caller. Other libraries use theirs internally, for example as ids.
-_GENERATORS = ("random", "secrets", "uuid", "pydantic.main", __name__)
+# These modules return a generated value to their caller. Other libraries use theirs internally, for example as ids.
+_GENERATORS = ("random", "secrets", "uuid", "pydantic.main", "pawl._replay.guards")
+
+SOCKET_METHODS = ("connect", "connect_ex", "send", "sendall")
+GENERATOR_METHODS = ("random", "getrandbits")
+DATE_METHODS = ("now", "utcnow", "today")
+TIME_FUNCTIONS = ("time", "time_ns", "monotonic", "monotonic_ns", "perf_counter", "perf_counter_ns")
+SOURCE_NAMES = frozenset((*SOCKET_METHODS, *GENERATOR_METHODS, *DATE_METHODS, *TIME_FUNCTIONS, "urandom"))
+
+# Most functions of the random module are methods of this generator.
+shared_generator: object = vars(random)["_inst"]
+# Tests may replace the attributes of the modules later.
+_DATE, _SOCKET = datetime.date, socket.SocketType
 
 
-@functools.cache
-def watch_nondeterminism() -> None:
-    """Wraps the sources. An audit hook would miss requests on open connections, and slow down the whole process."""
-    for name in ("connect", "connect_ex", "send", "sendall"):
-        _wrap(socket.socket, name, _NETWORK)
-    _wrap(ssl.SSLSocket, "send", _NETWORK)
-    _wrap(os, "urandom", _RANDOM)
-    # Most functions of the random module are methods of one generator, so imported names are also covered.
-    for owner in (random, getattr(random.choice, "__self__", None), random.SystemRandom):
-        for name in ("random", "getrandbits", "randbytes"):
-            _wrap(owner, name, _RANDOM)
+class Source(enum.Enum):
+    """A source of nondeterminism. The value is the template of its message."""
+
+    NETWORK = "uses the network at {}, and every replay repeats that; move the call into a step"
+    RANDOM = (
+        "draws a random value at {}, and a replay gets another one; "
+        "use pawl.random() or pawl.uuid(), or draw it in a step"
+    )
+    CLOCK = "reads the system clock at {}, and a replay gets another time; use pawl.now(), or read it in a step"
 
 
-def _wrap(owner: object, name: str, problem: str) -> None:
-    if not hasattr(owner, name):  # A test has replaced the source with a mock.
-        return
-    original: Callable[..., Any] = getattr(owner, name)
+@dataclass(frozen=True)
+class Use:
+    """A line of function code that uses a source."""
 
-    @functools.wraps(original)
-    def watched(*args: Any, **kwargs: Any) -> Any:
-        if (branch := current_branch.get()) is not None and branch.machine.thread == threading.get_ident():
-            _report(branch, problem, sys._getframe(1))
-        return original(*args, **kwargs)
+    source: Source
+    location: str
+    certain: bool  # If false, the line may belong to a library.
 
-    setattr(owner, name, watched if inspect.isclass(owner) else _Builtin(watched, owner, name))
-
-
-class _Builtin:
-    """A callable that, like the built-in function that it replaces, does not become a method in a class."""
-
-    def __init__(self, function: Callable[..., Any], owner: object, name: str) -> None:
-        self._function, self.__name__, self.__module__ = function, name, getattr(owner, "__name__", "random")
-
-    def __call__(self, *args: Any, **kwargs: Any) -> Any:
-        return self._function(*args, **kwargs)
-
-    def __reduce__(self) -> str:
-        return self.__name__
+    def __str__(self) -> str:
+        problem = self.source.value.format(self.location)
+        return f"the function {problem} (if a module only reports telemetry, list it in {_UNCHECKED_VARIABLE})"
 
 
-def _report(branch: Branch, problem: str, caller: FrameType) -> None:
-    culprit = _responsible_frame(caller, problem)
-    if culprit is None or any(_is_exempt(frame, problem) for frame in _stack(caller)):
-        return
-    reason = "the function " + problem.format(f"{culprit.f_code.co_filename}:{culprit.f_lineno}")
-    reason += f" (if a module only reports telemetry, list it in {_UNCHECKED_VARIABLE})"
-    if branch.machine.strict:
-        branch.machine.abort(branch, reason)
-    branch.machine.warnings.add(reason)
+def source_of(function: object) -> Source | None:
+    """Classifies a built-in function or a bound built-in method."""
+    if type(function) is not BuiltinFunctionType:
+        return None
+    name, receiver = function.__name__, function.__self__
+    if name in TIME_FUNCTIONS and receiver is time:
+        return Source.CLOCK
+    if name in DATE_METHODS and _DATE in getattr(receiver, "__mro__", ()):
+        return Source.CLOCK
+    if name in GENERATOR_METHODS and receiver is shared_generator:
+        return Source.RANDOM
+    if name == "urandom" and function.__module__ == os.name:
+        return Source.RANDOM
+    return Source.NETWORK if name in SOCKET_METHODS and isinstance(receiver, _SOCKET) else None
 
 
-def _responsible_frame(caller: FrameType, problem: str) -> FrameType | None:
-    """Returns the innermost frame of the application, or None if the SDK or a library acts on its own behalf."""
+def find_use(source: Source, caller: FrameType) -> Use | None:
+    """Returns the responsible line, or None if the SDK, a library or an exempt module acts on its own behalf."""
+    culprit = _responsible_frame(caller, source)
+    if culprit is None or any(_is_exempt(frame, source) for frame in _stack(caller)):
+        return None
+    return Use(source, f"{culprit.f_code.co_filename}:{culprit.f_lineno}", owner_of(culprit) is Owner.APPLICATION)
+
+
+def _responsible_frame(caller: FrameType, source: Source) -> FrameType | None:
     for frame in _stack(caller):
-        module, code = _module(frame), frame.f_code
+        module, code = module_of(frame), frame.f_code
         is_dataclass_init = code.co_name == "__init__" and code.co_filename == "<string>"
-        if module in _GENERATORS or is_dataclass_init:
+        if (module in _GENERATORS and (source, module) != (Source.CLOCK, "uuid")) or is_dataclass_init:
             continue
-        if problem is _NETWORK and module == waiting_frames.__module__ and code.co_name == "resume":
+        if source is Source.NETWORK and module == waiting_frames.__module__ and code.co_name == "resume":
             return _waiting_application()  # A library sends from its own task.
         # asyncio wakes another thread through a socket.
         if module.startswith("pawl.") or (module.startswith("asyncio.") and code.co_name in _WAKEUPS):
             return None
-        if _is_application(frame):
+        if (owner := owner_of(frame)) is Owner.APPLICATION:
             return frame
-        if problem is _RANDOM:
+        if source is Source.RANDOM:
+            return frame if owner is Owner.UNKNOWN else None
+        if source is Source.CLOCK and code.co_name not in DATE_METHODS:  # Django's timezone.now returns the time.
             return None
     return None
 
 
 def _waiting_application() -> FrameType | None:
     for frame in waiting_frames():
-        if _is_exempt(frame, _NETWORK):
+        if _is_exempt(frame, Source.NETWORK):
             break
-        if not _module(frame).startswith("pawl.") and _is_application(frame):
+        if not module_of(frame).startswith("pawl.") and owner_of(frame) is Owner.APPLICATION:
             return frame
     return None
 
 
-def _is_application(frame: FrameType) -> bool:
-    package, file = _module(frame).partition(".")[0], frame.f_code.co_filename
-    invocation = current_invocation.get()
-    if invocation is not None and package == str(getattr(invocation.code.body, "__module__", "")).partition(".")[0]:
-        return True  # The application may be installed like a library.
-    return package not in sys.stdlib_module_names and "site-packages" not in file and "dist-packages" not in file
-
-
-def _is_exempt(frame: FrameType, problem: str) -> bool:
-    module, name = _module(frame), frame.f_code.co_qualname
-    if problem is _RANDOM and (module.startswith(_DECODERS) or ("validate" in name and not _is_application(frame))):
+def _is_exempt(frame: FrameType, source: Source) -> bool:
+    module, name = module_of(frame), frame.f_code.co_qualname
+    if source is not Source.NETWORK and (
+        module.startswith(_DECODERS) or ("validate" in name and owner_of(frame) is not Owner.APPLICATION)
+    ):
         return True
     is_wrapper = "<locals>" in name or "wrap" in name  # A tracing decorator runs ordinary function code.
     modules = f"{'' if is_wrapper else _TELEMETRY} {os.environ.get(_UNCHECKED_VARIABLE, '')}".replace(",", " ")
@@ -134,7 +133,3 @@ def _stack(frame: FrameType | None) -> Iterator[FrameType]:
     while frame is not None:
         yield frame
         frame = frame.f_back
-
-
-def _module(frame: FrameType) -> str:
-    return str(frame.f_globals.get("__name__", ""))

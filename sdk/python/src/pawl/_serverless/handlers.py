@@ -10,6 +10,7 @@ from typing import Any
 from pawl._client.client import Client
 from pawl._duration import Duration, to_seconds
 from pawl._errors import PawlError
+from pawl._replay.sampler import WORKER_EVENTS, Samplers
 from pawl._serverless.invocation import CONNECT_SECONDS, UNREACHABLE, Invocation, check_process
 from pawl._serverless.request import MAX_BODY_BYTES, WakeError, verify
 from pawl._threads import engine, log
@@ -92,6 +93,7 @@ class _WakeEndpoint:
         self._step_budget = None if step_budget is None else to_seconds(step_budget)
         if self._step_budget is not None and self._step_budget <= 0:
             raise ValueError(f"step_budget is {step_budget!r}; it must be positive")
+        self._samplers = Samplers(WORKER_EVENTS)
         self._new_worker("")  # validates the options
 
     async def respond(
@@ -122,7 +124,9 @@ class _WakeEndpoint:
         return status, json.dumps(result)
 
     def _new_worker(self, name: str) -> Worker:
-        return Worker(*self._declarations, name=name, drain_timeout=_DRAIN_SECONDS, **self._options)
+        worker = Worker(*self._declarations, name=name, drain_timeout=_DRAIN_SECONDS, **self._options)
+        worker._samplers = self._samplers  # The invocations share one budget, and do not repeat a warning.
+        return worker
 
 
 async def _register(worker: Worker, timeout: float) -> None:

@@ -12,11 +12,12 @@ from pawl._errors import NotFound
 from pawl._payload import MASKED_VALUE, message_of, to_json
 from pawl._replay.entity_state import ENTITY_RECORD, split_key
 from pawl._replay.foreign_threads import watch_threads
+from pawl._replay.guards import guard_strict_functions
 from pawl._replay.invocation import BLOCK_SECONDS, BLOCKED, Code, Invocation, silence_replays
 from pawl._replay.machine import Machine
 from pawl._replay.matcher import Declares
-from pawl._replay.nondeterminism import watch_nondeterminism
 from pawl._replay.records import CHILD, FINISHED_RUN, RULES_0_3
+from pawl._replay.sampler import TEST_EVENTS, Samplers
 from pawl._targets import declares
 from pawl._threads import log
 from pawl._trigger_metadata import select_input
@@ -53,7 +54,7 @@ def check(*declarations: Declaration | type, query: str = "", client: Client | N
     """Replays the open executions that match a query against the given steps and functions, or all declared ones.
 
     It runs no step and changes nothing, so CI can call it before a deployment. It also logs a warning for each
-    function that needs the option `rules` or `strict`.
+    function that needs the option `rules` or `strict`, and for each replayed line that reads the system clock.
 
     For each entity type, it reads up to 10,000 stored states, and the open calls of methods that are not declared.
     A problem that a working deployment can have is a warning, unless the entity is strict or has a state version.
@@ -72,7 +73,8 @@ def check(*declarations: Declaration | type, query: str = "", client: Client | N
         raise ValueError("no function is declared; import the modules that declare them first")
     silence_replays()
     watch_threads()
-    watch_nondeterminism()
+    guard_strict_functions(functions.values())
+    functions = Samplers(TEST_EVENTS, replays=True).attach(functions)
     client, findings = client or default_client(), []
     for name in sorted({code.name for code in functions.values()}):
         warnings: list[str] = []

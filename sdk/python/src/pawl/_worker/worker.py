@@ -22,8 +22,9 @@ from pawl._duration import Duration, to_seconds
 from pawl._errors import ClusterError, PermissionDenied, Unauthenticated
 from pawl._origin import Origin
 from pawl._replay.foreign_threads import watch_threads
+from pawl._replay.guards import guard_strict_functions
 from pawl._replay.invocation import Code, silence_replays
-from pawl._replay.nondeterminism import watch_nondeterminism
+from pawl._replay.sampler import WORKER_EVENTS, Samplers
 from pawl._resources import ResourceOption, Resources
 from pawl._threads import Mailbox, engine, log, start_loop
 from pawl._transport.channel import Channel
@@ -128,6 +129,7 @@ class Worker:
             self._options.on_stall = in_background(on_stall)
         self._loop: asyncio.AbstractEventLoop | None = None
         self._service: Service | None = None
+        self._samplers = Samplers(WORKER_EVENTS)
 
     def run(self) -> None:
         """Serves until SIGTERM or SIGINT, and then shuts down gracefully. A second signal ends the process."""
@@ -200,7 +202,8 @@ class Worker:
             raise ValueError(f"a worker serves 1 to {_MAX_QUEUES} steps and functions, but has {count}; {advice}")
         silence_replays()
         watch_threads()
-        watch_nondeterminism()
+        guard_strict_functions(program.functions.values())
+        program.functions = self._samplers.attach(program.functions)
         if _gevent.is_patched():
             log.warning(
                 "gevent has patched this process, so code that does not yield delays lease renewals and can cause "
