@@ -83,11 +83,12 @@ export class Activation extends Machine {
   constructor(
     readonly target: Spec,
     { executionId, input, calls, known, rules, valueSeed, context = {}, traceContext = {} }: History,
-    config: Omit<MachineConfig, 'dropped' | 'input' | 'strict' | 'rules'>,
+    config: Omit<MachineConfig, 'name' | 'body' | 'dropped' | 'input' | 'strict' | 'rules'>,
     readonly logger: Logger,
   ) {
-    const { dropped, strict = false } = target
-    super({ input, dropped, strict, rules: rules || rulesOf(target), ...config }, calls, known)
+    const { name, dropped, strict = false } = target
+    const body = target.methodBody ?? target.body
+    super({ name, body, input, dropped, strict, rules: rules || rulesOf(target), ...config }, calls, known)
     this.executionId = executionId
     this.context = Object.freeze(sortKeys(context))
     this.valueSeed = valueSeed

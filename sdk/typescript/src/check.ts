@@ -7,10 +7,12 @@ import { withTraceOf } from './errors.js'
 import type { RecordedCall } from './gen/function_pb.js'
 import { type Logger, silent } from './log.js'
 import { hasMask, uncheckable } from './masks.js'
+import { Observer } from './replay/observer.js'
 import { entityRef } from './replay/records.js'
 import type { CallOptions } from './rpc/connection.js'
 import { PawlError } from './rpc/error.js'
 import { requireNode } from './runtime.js'
+import { sourceProblems } from './source-scan.js'
 import { Catalog, type Declaration, queueOf } from './spec.js'
 
 /** An open execution that the checked code would not continue unchanged, or a problem of stored entity states. */
@@ -37,8 +39,8 @@ export interface CheckOptions extends CallOptions {
   /** The default is a shared client that the environment configures. */
   client?: Client
   /**
-   * Receives a warning for each function that should set `strict` or `rules`, and the warnings about entities.
-   * The default is the console.
+   * Receives a warning for each function that should set `strict` or `rules`, for each line that reads the system
+   * clock, and the warnings about entities. The default is the console.
    */
   logger?: Logger
 }
@@ -55,23 +57,20 @@ export interface CheckOptions extends CallOptions {
  */
 export async function check(options: CheckOptions = {}): Promise<Finding[]> {
   requireNode('pawl.check')
-  const { client = defaultClient(), query, signal, logger = console } = options
+  const { client = defaultClient(), logger = console } = options
   const catalog = new Catalog(options.serve)
   if (catalog.functions.length === 0) throw new TypeError('no function is declared')
   const findings: Finding[] = []
-  for (const name of new Set(catalog.functions.map((target) => target.name))) {
-    let warning: string | undefined
-    for await (const execution of client.search(openExecutions(name, query), { signal })) {
-      try {
-        const [stalls, reason] = await replay(client, catalog, execution, { signal }, (text) => (warning ??= text))
-        if (reason) findings.push({ executionId: execution.id, function: name, stalls, reason })
-      } catch (error) {
-        if (!(error instanceof PawlError && error.code === 'not_found')) throw error // It was deleted meanwhile.
-      }
-    }
-    if (warning) logger.warn(`pawl: ${warning}`)
-  }
   const warn = (message: string) => logger.warn(`pawl: ${message}`)
+  const observer = new Observer({ replays: true, warn })
+  try {
+    for (const target of catalog.functions) {
+      for (const problem of sourceProblems(target, false)) observer.report(target.name, problem)
+    }
+    for await (const finding of checkFunctions(client, catalog, options, observer, warn)) findings.push(finding)
+  } finally {
+    observer.close()
+  }
   try {
     for await (const finding of checkEntities(client, catalog, options, warn)) findings.push(finding)
   } catch (error) {
@@ -87,6 +86,28 @@ const unreadable: readonly string[] = ['permission_denied', 'unimplemented', 'no
 function openExecutions(name: string, query: string | undefined): string {
   const open = `workflowType = ${JSON.stringify(name)} AND status IN (RUNNING, PAUSED)`
   return query ? `${open} AND (${query})` : open
+}
+
+async function* checkFunctions(
+  client: Client,
+  catalog: Catalog,
+  { query, signal }: CheckOptions,
+  observer: Observer,
+  warn: (message: string) => void,
+): AsyncGenerator<Finding> {
+  for (const name of new Set(catalog.functions.map((target) => target.name))) {
+    let warning: string | undefined
+    const warnOnce = (text: string) => (warning ??= text)
+    for await (const execution of client.search(openExecutions(name, query), { signal })) {
+      try {
+        const [stalls, reason] = await replay(client, catalog, execution, { signal }, observer, warnOnce)
+        if (reason) yield { executionId: execution.id, function: name, stalls, reason }
+      } catch (error) {
+        if (!(error instanceof PawlError && error.code === 'not_found')) throw error // It was deleted meanwhile.
+      }
+    }
+    if (warning) warn(warning)
+  }
 }
 
 async function* checkEntities(
@@ -125,13 +146,14 @@ async function replay(
   { queues, declares, declaresStrict }: Catalog,
   { id, definition, version }: ExecutionInfo,
   options: CallOptions,
+  observer: Observer,
   warn: (message: string) => void,
 ): Promise<[stalls: boolean, reason: string]> {
   const target = queues.get(queueOf({ name: definition, version }))
   if (!target) return [true, `version ${version} of the function is not declared`]
   const past = await history(client, id, options)
   const calls = past.calls.filter(({ ref }) => ref !== entityRef)
-  const code = new Activation(target, past, { declares, declaresStrict }, silent)
+  const code = new Activation(target, past, { declares, declaresStrict, observer }, silent)
   await new Promise((idle) => code.run(idle))
   code.unload()
   if (code.rulesWarning) warn(code.rulesWarning)

@@ -50,6 +50,8 @@ export interface Spec {
   output: Format
   /** Unset if another program serves it. */
   body?: ((input: unknown) => unknown) | undefined
+  /** The application's method, which the body of an entity's function calls. */
+  methodBody?: unknown
 }
 
 /** Binds a method to an entity, or a request to an execution. */

@@ -8,6 +8,7 @@ import { explore, type ExploreOptions, type Harness, ignoreEnded, type Injector 
 import type { InlineStep } from './inline-step.js'
 import { RepeatWatcher } from './testing/repeats.js'
 import { KitWorkers } from './testing/workers.js'
+import { Observer } from './replay/observer.js'
 import { requireFeature } from './rpc/features.js'
 import { noCredentials, openSandboxes, type Sandbox } from './testing/sandboxes.js'
 import { type ServerProcess, startServer } from './server-process.js'
@@ -71,6 +72,7 @@ export async function testKit(test?: TestContext, options: KitOptions = {}): Pro
 
 /**
  * A cluster with a worker. A stalled function fails the test, and so does a replay that makes other calls.
+ * A read of the system clock in function code only logs a warning.
  *
  * @remarks While the kit is open, it is the default cluster of new clients and workers, and of `start` and `run`.
  * Mocks, crashes and replay checks apply to all of its workers in this process. The kit's own worker serves only the
@@ -81,6 +83,7 @@ export class Kit {
   readonly client: Client
   private readonly workers: KitWorkers
   private readonly repeats: RepeatWatcher
+  private readonly observer: Observer
   /** The kit's entry in openSandboxes. */
   private readonly entry: Sandbox
   private readonly mocks = new Map<string, Spec['body']>()
@@ -114,6 +117,7 @@ export class Kit {
       join: (worker, queues) => this.workers.join(worker, queues),
     }
     this.repeats = new RepeatWatcher(this.client, (id, reason) => this.stalled(id, reason))
+    this.observer = new Observer({ replays: false, warn: (message) => (logger ?? console).warn(`pawl: ${message}`) })
     openSandboxes.add(this.entry)
   }
 
@@ -231,6 +235,7 @@ export class Kit {
     if (this.closed) return
     this.closed = true
     openSandboxes.delete(this.entry)
+    this.observer.close()
     await this.background
     await this.workers.close()
     await this.repeats.close()
@@ -274,6 +279,7 @@ export class Kit {
       replayClosures: true,
       keepMillis: 0,
       mocks: this.mocks,
+      observer: this.observer,
       runStep,
       beforeMethod,
       stepEnded,

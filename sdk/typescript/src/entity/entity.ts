@@ -231,6 +231,7 @@ function localMethod(owner: EntitySpec, methods: Record<string, unknown>, name: 
     tool: functionTool(options as MethodOptions, body.length > 1),
     input: { ...target.input, envelope: 'method' },
     body: (input) => body.call(methods, currentState(target.name).value, input),
+    methodBody: body,
   }
 }
 

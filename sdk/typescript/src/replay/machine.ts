@@ -29,7 +29,8 @@ import {
 import { LazySet } from './lazy.js'
 import { LostSignals } from './lost-signals.js'
 import { Matcher } from './matcher.js'
-import { watchNondeterminism } from './nondeterminism.js'
+import { installGuards } from './nondeterminism.js'
+import { type Observer, restoreGlobals } from './observer.js'
 import { Outbox } from './outbox.js'
 import { PossibleRepeats } from './possible-repeats.js'
 import { hasLost, inheritRaces, isWronglyClaimed, mayHaveLost, mayLoseAgain, noteWait, observeRaces } from './races.js'
@@ -59,6 +60,12 @@ const turnsPerSlice = 500
 export type FaultKind = 'bug' | 'mismatch' | 'rejected signal'
 
 export interface MachineConfig extends Code {
+  /** The function's name. */
+  name: string
+  /** The function's body, as the application has written it. */
+  body: unknown
+  /** Warns of non-deterministic code. */
+  observer?: Observer | undefined
   /** The function's input, as JSON. */
   input: string
   /** The function has the option strict. */
@@ -155,7 +162,8 @@ export class Machine {
   ) {
     preventUnhandledRejections()
     observeRaces()
-    watchNondeterminism()
+    restoreGlobals() // The guards must wrap the original methods.
+    if (config.strict) installGuards()
     this.journal = new Journal(known)
     this.records = new Records(config, calls, this.journal)
     this.matcher = new Matcher(this.records)
@@ -586,7 +594,8 @@ export class Machine {
     clearTimeout(this.watchdog)
     this.watchdog = undefined
     if (this.rejections.endTurn()) return this.schedule()
-    if (!this.stopped && this.act()) {
+    const { observer } = this.config
+    if (!this.stopped && (observer ? observer.during(this, () => this.act()) : this.act())) {
       this.ran = true
       return this.schedule()
     }

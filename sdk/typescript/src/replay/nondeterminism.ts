@@ -1,22 +1,34 @@
-// Reports network I/O and unrecorded randomness in function code. A replay would repeat one, and change the other.
+// Finds the line of function code that is responsible for network I/O, a random value or a read of the clock.
+// docs/internals/sdk-checks.md describes the checks.
 import crypto from 'node:crypto'
 import http from 'node:http'
 import { findSourceMap, syncBuiltinESMExports } from 'node:module'
 import net from 'node:net'
 import { currentBranch } from './branch.js'
+import { bundledLibrary, hasUnknownOwner } from './bundles.js'
+import type { Machine } from './machine.js'
 
-type Source = 'network' | 'random'
-type Callable = (...args: never[]) => unknown
+type Source = 'network' | 'random' | 'clock'
 type Frame = NodeJS.CallSite
+export type Callable = (...args: never[]) => unknown
+export type Method = [owner: object, name: string, source: Source]
+
+interface Culprit {
+  frame: Frame
+  /** If false, the frame may belong to a bundled library. */
+  certain: boolean
+}
 
 const problems: Record<Source, (line: string) => string> = {
   network: (line) => `uses the network at ${line}, and every replay repeats that; move the call into a step`,
   random: (line) =>
     `draws a random value at ${line}, and a replay gets another one; ` +
     'use pawl.random() or pawl.uuid(), or draw it in a step',
+  clock: (line) =>
+    `reads the system clock at ${line}, and a replay gets another time; use pawl.now(), or read it in a step`,
 }
 
-/** These packages may use the network and random values. */
+/** These packages may use the network, random values and the clock. */
 const telemetry =
   /node_modules\/(@opentelemetry|@sentry|@datadog|@logtail|@?langfuse|langsmith|dd-trace|newrelic|elastic-apm|hot-shots|prom-client|pino|winston|bunyan|log4js)/
 /** The methods through which such a package calls an exporter of the application. Its other methods run function code. */
@@ -25,33 +37,47 @@ const exporting = /log|write|transform|export|onEnd|onStart|^end$|^startSpan$/i
 const generators = /node_modules\/(uuid|nanoid|ulid)\//
 const maxFrames = 100
 
-/** The directory of the SDK's modules. It is empty in a bundle, where libraries look like the application. */
+/** The directory of the SDK's modules. It is empty in a bundle that includes the SDK, which disables the checks. */
 let sdkRoot: string | undefined
+let guarded = false
 
-/** Wraps the sources. Later calls have no effect. */
-export function watchNondeterminism(): void {
-  if (sdkRoot !== undefined) return
-  sdkRoot = /^(.*\/)replay\/nondeterminism\.[jt]s$/.exec(stackAbove(stackAbove, 1).map(fileOf).join())?.[1] ?? ''
-  if (!sdkRoot) return
-  wrap(globalThis, 'fetch', 'network')
-  wrap(http.Agent.prototype, 'addRequest', 'network')
-  wrap(net.Socket.prototype, 'connect', 'network')
-  wrap(net.Socket.prototype, 'write', 'network')
-  wrap(Math, 'random', 'random')
-  for (const name of ['randomUUID', 'randomBytes', 'randomInt', 'randomFillSync']) wrap(crypto, name, 'random')
-  for (const name of ['randomUUID', 'getRandomValues']) wrap(Object.getPrototypeOf(crypto.webcrypto), name, 'random')
-  syncBuiltinESMExports()
+/** Wraps the sources of network I/O and randomness permanently. Only a strict function may cause that. */
+export function installGuards(): void {
+  const methods = unguardedMethods()
+  for (const [owner, name, source] of methods) {
+    const original: unknown = Reflect.get(owner, name)
+    if (typeof original === 'function') Reflect.set(owner, name, watched(original as Callable, name, source))
+  }
+  if (methods.length > 0) syncBuiltinESMExports()
+  guarded = true
 }
 
-function wrap(owner: object, name: string, source: Source): void {
-  const original: unknown = Reflect.get(owner, name)
-  if (typeof original !== 'function') return
+/** Returns the sources of network I/O and randomness, unless they are wrapped permanently. */
+export function unguardedMethods(): Method[] {
+  sdkRoot ??= /^(.*\/)replay\/nondeterminism\.[jt]s$/.exec(stackAbove(stackAbove, 1).map(nameOf).join())?.[1] ?? ''
+  if (guarded || !sdkRoot) return []
+  const random = (owner: object, ...names: string[]) => names.map((name): Method => [owner, name, 'random'])
+  return [
+    [globalThis, 'fetch', 'network'],
+    [http.Agent.prototype, 'addRequest', 'network'],
+    [net.Socket.prototype, 'connect', 'network'],
+    [net.Socket.prototype, 'write', 'network'],
+    ...random(Math, 'random'),
+    ...random(crypto, 'randomUUID', 'randomBytes', 'randomInt', 'randomFillSync'),
+    ...random(Object.getPrototypeOf(crypto.webcrypto), 'randomUUID', 'getRandomValues'),
+  ]
+}
+
+/** Returns a wrapper that stalls a strict function, and adds a warning to any other. */
+export function watched(original: Callable, name: string, source: Source): Callable {
   const apply = (target: Callable, self: unknown, args: unknown[]): unknown => {
     const machine = currentBranch()?.machine
     // Standard output can also be a socket, but it has no remote address.
-    const reason = machine && (name !== 'write' || (self as net.Socket).remoteAddress) && describe(source, apply)
-    if (machine && reason) {
-      if (!machine.config.strict) machine.warnings.add(reason)
+    const applies = machine && (name !== 'write' || (self as net.Socket).remoteAddress)
+    const culprit = applies && findCulprit(source, apply, machine)
+    if (machine && culprit) {
+      const reason = problemAt(source, lineOf(culprit.frame))
+      if (!machine.config.strict || !culprit.certain) machine.warnings.add(reason)
       else {
         machine.stall(reason)
         if (name === 'fetch') return new Promise(() => {})
@@ -60,19 +86,29 @@ function wrap(owner: object, name: string, source: Source): void {
     }
     return Reflect.apply(target, self, args)
   }
-  Reflect.set(owner, name, new Proxy(original as Callable, { apply }))
+  return new Proxy(original, { apply })
 }
 
-/** Returns the problem with its line, unless the SDK or a library acts on its own behalf. */
-function describe(source: Source, wrapper: Callable): string | undefined {
-  const isIndirect = (file: string) => (source === 'random' ? generators.test(file) : !isSdk(file) && isLibrary(file))
-  const callers = stackAbove(wrapper, source === 'random' ? 6 : maxFrames)
-  const culprit = callers.find((frame) => fileOf(frame) && !isIndirect(fileOf(frame)))
-  if (!culprit || isLibrary(fileOf(culprit))) return undefined
-  const depth = callers.indexOf(culprit)
-  if (stackAbove(wrapper, maxFrames).some((frame, i) => isExempt(frame, source, i < depth))) return undefined
-  const problem = problems[source](lineOf(culprit))
-  return `the function ${problem} (if a module only reports telemetry, list it in PAWL_UNCHECKED_MODULES)`
+/** Returns the frame that is responsible for a call, unless the SDK or a library acts on its own behalf. */
+export function findCulprit(source: Source, wrapper: Callable, machine: Machine): Culprit | undefined {
+  const isIndirect = (file: string) =>
+    source === 'network' ? !isSdk(file) && isLibrary(file) : source === 'random' && generators.test(file)
+  const callers = stackAbove(wrapper, source === 'network' ? maxFrames : 6)
+  const frame = callers.find((caller) => fileOf(caller) && !isIndirect(fileOf(caller)))
+  if (!sdkRoot || !frame || isLibrary(fileOf(frame))) return undefined
+  const depth = callers.indexOf(frame)
+  if (stackAbove(wrapper, maxFrames).some((caller, i) => isExempt(caller, source, i < depth))) return undefined
+  return { frame, certain: !hasUnknownOwner(frame, machine.config.body) }
+}
+
+/** Describes the use of a source at a line, and the remedy. */
+export function problemAt(source: Source, line: string): string {
+  return `the function ${problems[source](line)} (if a module only reports telemetry, list it in PAWL_UNCHECKED_MODULES)`
+}
+
+/** Reports whether PAWL_UNCHECKED_MODULES exempts a file. */
+export function isUnchecked(file: string): boolean {
+  return (process.env.PAWL_UNCHECKED_MODULES ?? '').split(',').some((part) => part.trim() && file.includes(part.trim()))
 }
 
 /** isCallee means that the application has called the frame. Otherwise the frame has called the application. */
@@ -81,11 +117,13 @@ function isExempt(frame: Frame, source: Source, isCallee: boolean): boolean {
   if (telemetry.test(file) && (isCallee || exporting.test(name))) return true
   if (file === `${sdkRoot}log.js` || file.startsWith('node:internal/modules/')) return true
   // The defaults that a schema generates are recorded. A conversion to JSON Schema also evaluates them.
-  if (source === 'random' && isLibrary(file) && /validate|^decode|jsonSchema/i.test(name)) return true
-  return (process.env.PAWL_UNCHECKED_MODULES ?? '').split(',').some((part) => part.trim() && file.includes(part.trim()))
+  if (source !== 'network' && isLibrary(file) && /validate|^decode|jsonSchema/i.test(name)) return true
+  return isUnchecked(file) || isUnchecked(nameOf(frame))
 }
 
-const fileOf = (frame: Frame): string => (frame.getFileName() ?? '').replaceAll('\\', '/')
+const nameOf = (frame: Frame): string => (frame.getFileName() ?? '').replaceAll('\\', '/')
+/** Returns the frame's file, or the original file of a bundled library. */
+const fileOf = (frame: Frame): string => (isLibrary(nameOf(frame)) ? undefined : bundledLibrary(frame)) ?? nameOf(frame)
 const isSdk = (file: string): boolean => !!sdkRoot && file.startsWith(sdkRoot)
 const isLibrary = (file: string): boolean => file.startsWith('node:') || file.includes('/node_modules/') || isSdk(file)
 

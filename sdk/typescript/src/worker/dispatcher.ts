@@ -9,6 +9,7 @@ import {
 } from '../work-stream/messages.js'
 import { type Logger, warner } from '../log.js'
 import { type Closure, scope } from '../replay/branch.js'
+import type { Observer } from '../replay/observer.js'
 import type { Connection } from '../rpc/connection.js'
 import type { Catalog, Spec } from '../spec.js'
 import { FunctionRun, type Stall } from './function-run.js'
@@ -39,6 +40,8 @@ export interface TestHooks {
   /** Called after the body of a step has ended, and before its result is reported. */
   stepEnded?: (step: string, completed: boolean) => void
   stalled?: (executionId: string, reason: string) => void
+  /** @internal Warns of non-deterministic function code. */
+  observer?: Observer
 }
 
 export interface DispatcherOptions {

@@ -410,11 +410,11 @@ export class FunctionRun {
     const { earlier } = this
     const changed = (ref: string) =>
       warn(`call ${ref} of execution ${executionId} has other arguments than its record; using the recorded result`)
-    const trace = options.hooks.checkReplay
+    const { checkReplay: trace, observer } = options.hooks
     const { declares, declaresStrict } = catalog
     const config = { declares, declaresStrict, changed: earlier ? undefined : changed, trace, now, wake: this.wake }
     const history = { executionId, input, calls, known, rules, valueSeed, context, traceContext: this.task }
-    const code = (this.code = new Activation(this.target, history, config, options.logger))
+    const code = (this.code = new Activation(this.target, history, { ...config, observer }, options.logger))
     if (!earlier) return
     // Replay up to the point at which the earlier run was unloaded, and compare the two runs.
     this.earlier = undefined

@@ -5,6 +5,7 @@ import { silent } from '../log.js'
 import { scope } from '../replay/branch.js'
 import { differences } from '../replay/comparison.js'
 import { blocked } from '../replay/machine.js'
+import { Observer } from '../replay/observer.js'
 import { handBack, type Verdict } from '../work-stream/messages.js'
 import { ClosureSearch } from './closure-search.js'
 import type { Dispatcher } from './dispatcher.js'
@@ -28,10 +29,17 @@ async function compare(dispatcher: Dispatcher, step: StepRun): Promise<string> {
   const { executionId, mayContinue } = JSON.parse(task.input) as { executionId: string; mayContinue: boolean }
   const history = { ...(await (step.search = new ClosureSearch(dispatcher, step)).readHistory()), executionId }
   const { declares, declaresStrict } = dispatcher.catalog
-  const config = { declares, declaresStrict, now: dispatcher.now, trace: true }
+  // Without guards, only an observer finds the network I/O and the random values that must prevent a move.
+  const observer = target.strict ? undefined : new Observer({ replays: true })
+  const config = { declares, declaresStrict, now: dispatcher.now, trace: true, observer }
   const entity = target.entity && { ...target.entity, strict: true } // A warning about the state becomes a stall.
-  const code = new Activation({ ...target, entity }, history, config, silent)
-  await new Promise((idle) => scope.run(undefined, () => code.run(idle, history.known)))
+  let code: Activation
+  try {
+    code = new Activation({ ...target, entity }, history, config, silent)
+    await new Promise((idle) => scope.run(undefined, () => code.run(idle, history.known)))
+  } finally {
+    observer?.close()
+  }
   code.unload()
   if (code.fault === blocked) throw new Error(blocked)
   const { ending } = code.outbox

@@ -16,6 +16,7 @@ import { handBack, type Task, type Verdict } from '../work-stream/messages.js'
 import type { Logger } from '../log.js'
 import { decode, encode, PayloadTooLarge } from '../payload.js'
 import { type Closure, scope } from '../replay/branch.js'
+import { restoreGlobals } from '../replay/observer.js'
 import { PawlError } from '../rpc/error.js'
 import type { Spec } from '../spec.js'
 import { StepScope } from '../step-scope.js'
@@ -138,6 +139,7 @@ export class StepRun extends StepScope {
   }
 
   start(): void {
+    restoreGlobals() // The step may start in a callback that observed function code has scheduled.
     void scope.run(this, () => withTrace(this.task, () => this.execute()))
   }
 

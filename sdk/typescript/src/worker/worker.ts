@@ -7,6 +7,7 @@ import { type ProvidedResource, resourceValues } from '../resources.js'
 import { PawlError } from '../rpc/error.js'
 import type { ConnectionOptions } from '../rpc/settings.js'
 import { requireNode } from '../runtime.js'
+import { warnOfSources } from '../source-scan.js'
 import { findSandbox, type Sandbox, settingsFor } from '../testing/sandboxes.js'
 import { Catalog, type Declaration } from '../spec.js'
 import { warnOfClosedTools } from '../tool.js'
@@ -95,6 +96,7 @@ export class Worker {
     const build = resolveBuild(options, Boolean(ownedByKit || this.sandbox))
     this.config = workStreamConfig({ ...options, build }, this.catalog, this.sandbox?.triggers ?? true)
     warnOfClosedTools(this.catalog.toolsClosedByDefault, this.options.logger)
+    if (!this.sandbox) warnOfSources(this.catalog.functions, this.options.logger) // A kit observes the running code.
     this.session = this.startSession()
     this.ready = this.connected()
 
