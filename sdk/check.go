@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/sdk/internal/clockscan"
 	"github.com/pawlhq/pawl/sdk/internal/replay"
 )
 
@@ -40,6 +41,7 @@ func (f Finding) String() string {
 //
 // An open execution of a version that ds lacks is a finding. Masked fields are hidden from the replay.
 // The client's logger gets a warning for each function whose behaviour depends on Rules, but that does not select any.
+// If the source of the functions is available, it also gets a warning for each line that reads the system clock.
 //
 // For each entity type, Check reads up to 10,000 stored states, and the open calls of methods that are not declared.
 // A problem that a working deployment can have is a warning, unless the entity is strict or has a state version.
@@ -59,6 +61,9 @@ func Check(ctx context.Context, c *Client, query string, ds ...Declaration) ([]F
 	}
 	if len(names) == 0 {
 		return nil, errors.New("check: no function is declared")
+	}
+	for _, read := range clockscan.Scan(w.functionBodies()) {
+		c.log.Warn("function reads the system clock", "function", read.Function, "location", read.Location, "advice", clockscan.Advice)
 	}
 	var findings []Finding
 	for _, name := range slices.Sorted(maps.Keys(names)) {
@@ -80,6 +85,17 @@ func Check(ctx context.Context, c *Client, query string, ds ...Declaration) ([]F
 		err = fmt.Errorf("check: %w", err)
 	}
 	return append(findings, stored...), err
+}
+
+// functionBodies returns the worker's functions and methods in the order of their queues.
+func (w *Worker) functionBodies() []clockscan.Function {
+	var functions []clockscan.Function
+	for _, queue := range slices.Sorted(maps.Keys(w.handlers)) {
+		if f := w.handlers[queue].function; f != nil {
+			functions = append(functions, clockscan.Function{Name: f.name, Entry: f.entry, Location: f.location})
+		}
+	}
+	return functions
 }
 
 func openExecutions(name, query string) Search {

@@ -104,6 +104,7 @@ type Method[In, Out any] struct{ callee callee }
 // NewMethod panics with the file and line of the declaration if the name, the input type or an option is invalid.
 func NewMethod[S, In, Out any](e *Entity[S], name string, f func(*Context, *S, In) (Out, error), opts ...FunctionOption) *Method[In, Out] {
 	code := &functionCode{name: e.name + "." + name, version: 1, entity: e.name, state: &e.format, strict: e.strict, location: declarationLocation()}
+	code.entry = reflect.ValueOf(f).Pointer()
 	code.run = func(c *Context, input string) (string, error) {
 		var in In
 		if err := decodeMethodInput(c, input, &in); err != nil {

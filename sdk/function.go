@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"strconv"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -26,6 +27,7 @@ type functionCode struct {
 	dropped    []string
 	triggers   []trigger
 	location   string                 // of the declaration, as FILE:LINE
+	entry      uintptr                // the program counter of the application's body
 	tool       *apiv1.ToolDeclaration // nil unless the function is a tool
 	onContinue ContinuePolicy
 	strict     bool
@@ -61,6 +63,7 @@ func Dropped(steps ...string) FunctionOption {
 // Any other error, and a panic, stalls the execution: the worker tries f again later, so a deployment can fix it.
 func NewFunction[In, Out any](name string, f func(*Context, In) (Out, error), opts ...FunctionOption) *Function[In, Out] {
 	code := &functionCode{name: name, version: 1, location: declarationLocation(), run: functionBody(f)}
+	code.entry = reflect.ValueOf(f).Pointer()
 	for _, opt := range opts {
 		opt(code)
 	}
@@ -110,7 +113,7 @@ func (f *Function[In, Out]) Mock(body func(*Context, In) (Out, error)) *Function
 	if f.code != nil {
 		code = *f.code
 	}
-	code.run = functionBody(body)
+	code.run, code.entry = functionBody(body), reflect.ValueOf(body).Pointer()
 	return &Function[In, Out]{Definition: Definition[In, Out]{Name: code.name, Version: code.version}, code: &code}
 }
 

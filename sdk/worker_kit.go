@@ -33,7 +33,7 @@ func (w *Worker) runInKit(ctx context.Context, kit testhook.Kit) error {
 			queues = append(queues, h.queue(w.options.queueDomain()))
 		}
 	}
-	return kit.RunWorker(ctx, testhook.Worker{Queues: queues, Run: func(ctx context.Context, s testhook.Settings) error {
+	return kit.RunWorker(ctx, testhook.Worker{Queues: queues, Functions: w.functionBodies(), Run: func(ctx context.Context, s testhook.Settings) error {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		clone := &Worker{client: w.client, options: w.options, handlers: w.handlers, stop: cancel, kit: kit, settings: s}

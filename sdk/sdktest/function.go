@@ -125,6 +125,8 @@ func Serve(t testing.TB, opts ...Option) *Cluster {
 // terminated with the reason, so that every wait for it returns. The closure of an inline step always runs in a
 // separate replay, so the function never sees the changes that it makes to variables.
 //
+// If the source of a function reads the system clock, Serve prints a warning with the line. The test does not fail.
+//
 // A possible repeat counts as a stall, unless WaitParked returns it or the test resolves it within five seconds.
 //
 // These checks and CrashAfter also apply to the application's own workers, if they start after Serve and in this

@@ -75,6 +75,7 @@ func (ws *workerSet) Mock(step string) any {
 
 // RunWorker implements testhook.Kit.
 func (ws *workerSet) RunWorker(ctx context.Context, w testhook.Worker) error {
+	warnOfClock(w.Functions)
 	var settings testhook.Settings
 	settings.Registered, _ = ctx.Value(registeredKey{}).(func())
 	if s, ok := ctx.Value(fallbackKey{}).(*serving); ok {

@@ -5,6 +5,8 @@ package testhook
 import (
 	"context"
 	"sync"
+
+	"github.com/pawlhq/pawl/sdk/internal/clockscan"
 )
 
 // Kits maps the id of each running test cluster to its Kit. It is empty outside tests.
@@ -22,6 +24,8 @@ type Kit interface {
 type Worker struct {
 	// Queues lists the queues of its steps and functions, with their domain.
 	Queues []string
+	// Functions lists its functions and methods.
+	Functions []clockscan.Function
 	// Run runs a new copy of the worker. Its calls must not overlap.
 	Run func(context.Context, Settings) error
 }
