@@ -57,7 +57,7 @@ func readChat(p prompts, i def.Integration, f *fields, single bool) (map[string]
 		c["messages"] = askedForJSON(f, p.conversation(f))
 		if tools := f.list("tools"); len(tools) > 0 {
 			c["tools"] = toolSpecs(tools)
-			f.flag("validateToolArguments", true) // rejects an invalid value before the request
+			checksToolNames(f, false) // rejects invalid values of its options before the request
 		}
 	}
 	return c, *f.wrong

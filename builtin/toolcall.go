@@ -55,10 +55,14 @@ func toolSpecs(tools []json.RawMessage) []any {
 // task of the type that the step's tool has. The first call carries the model's reasoning.
 func wantedCalls(calls []modelsCall, reasoning *string, tools []json.RawMessage) []any {
 	var all []any
+	offered := offeredTools(tools)
 	for _, c := range calls {
 		input, _ := c.input() // checkToolCalls has rejected invalid arguments
 		call := map[string]any{"taskReferenceName": c.ID, "name": c.Function.Name, "type": "SIMPLE",
 			"inputParameters": json.RawMessage(expr.SetKey(input, "method", expr.AppendString(nil, c.Function.Name)))}
+		if _, ok := offered[c.Function.Name]; !ok {
+			call["pawl"] = json.RawMessage(notOfferedOptions)
+		}
 		if c.Extra != nil {
 			call["extraContent"] = c.Extra
 		}

@@ -12,9 +12,18 @@ import (
 	"github.com/pawlhq/pawl/fsm/expr"
 )
 
-// checkToolCalls returns an error unless every tool call of an answer is complete and matches a tool that was offered.
-// A dynamic fork turns each call into a task, so an unchecked call could reach any queue.
-func (m *models) checkToolCalls(ctx context.Context, a *chatAnswer, f *fields) error {
+// notOfferedOptions marks the call of a tool that was not offered. A SWITCH ignores it. A dynamic fork rejects it as an
+// unknown step option, so the model cannot choose the queue of a task.
+const notOfferedOptions = `{"toolWasNotOffered":true}`
+
+// checksToolNames reports whether the call of a tool that was not offered fails the attempt. If only
+// validateToolArguments is false, the step uses its retries first, and passes such a call on instead of failing.
+func checksToolNames(f *fields, wouldRetry bool) bool {
+	return f.flag("validateToolNames", f.flag("validateToolArguments", true) || wouldRetry)
+}
+
+// checkToolCalls returns an error unless every tool call of an answer is complete and passes the enabled checks.
+func (m *models) checkToolCalls(ctx context.Context, a *chatAnswer, f *fields, checkNames bool) error {
 	if len(a.Choices) == 0 || len(a.Choices[0].Message.ToolCalls) == 0 {
 		return nil
 	}
@@ -27,8 +36,9 @@ func (m *models) checkToolCalls(ctx context.Context, a *chatAnswer, f *fields) e
 	offered := offeredTools(f.list("tools"))
 	for _, c := range a.Choices[0].Message.ToolCalls {
 		schema, ok := offered[c.Function.Name]
-		if !ok {
-			return invalidToolCall("the model called the tool %.100q, which was not offered; the tools are %.1000s",
+		if !ok && checkNames {
+			return invalidToolCall("the model called the tool %.100q, which was not offered; the tools are %.1000s; "+
+				"allow retries, or set validateToolNames to false if the workflow handles unknown tools",
 				c.Function.Name, fmt.Sprintf("%q", slices.Sorted(maps.Keys(offered))))
 		}
 		arguments, err := c.checkedArguments()

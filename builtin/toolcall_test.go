@@ -57,6 +57,11 @@ func TestOnlyValidToolCallsLeaveTheTask(t *testing.T) {
 		{"tool_calls", "tip", `{"cents":"5"}`, "", "arguments.cents: is string"},
 		{"tool_calls", "ping", `{"method":"card"}`, "", "rename the parameter"},
 		{"tool_calls", "close_account", `{}`, "", "was not offered"},
+		{"tool_calls", "close_account", `{}`, "", "set validateToolNames to false"},
+		{"tool_calls", "close_account", `{}`, `,"validateToolArguments":false`, ""},
+		{"tool_calls", "close_account", `{}`, `,"validateToolNames":false`, ""},
+		{"tool_calls", "close_account", `{}`, `,"validateToolArguments":false,"validateToolNames":true`, "was not offered"},
+		{"tool_calls", "pay", `{"cents":"5"}`, `,"validateToolNames":false`, "set validateToolArguments to false"},
 		{"length", "ping", ``, "", "raise maxTokens"},
 		{"error", "ping", `{}`, "", "before it finished"},
 	} {
@@ -65,6 +70,9 @@ func TestOnlyValidToolCallsLeaveTheTask(t *testing.T) {
 		report := does(t, k, "LLM_CHAT_COMPLETE", input+x.options+"}")
 		if x.failure == "" {
 			wantDone(t, report, `"method":"`+x.tool+`"`)
+			if done, ok := report.(*fsm.CompleteTask); ok && strings.Contains(string(done.Output), notOfferedOptions) != (x.tool == "close_account") {
+				t.Errorf("%+v: got %s, want a mark only on a tool that was not offered", x, done.Output)
+			}
 			continue
 		}
 		wantFailed(t, report, false, x.failure)

@@ -82,6 +82,14 @@ func retried(k def.Kind) bool {
 	return true
 }
 
+// WouldRetry reports whether the retry settings allow another attempt if the open task t fails.
+func WouldRetry(s *state.State, t *state.Task) bool {
+	e := s.ExecOf(t)
+	n := s.NodeOf(e, t.Node)
+	tt := build.TypeOfTask(s, t, n)
+	return !totalUsedUp(s, t, tt) && hasAttemptLeft(s, e, t, n, tt)
+}
+
 // hasAttemptLeft reports whether the retry settings allow another attempt after t.
 func hasAttemptLeft(s *state.State, e *state.Execution, t *state.Task, n *def.Node, tt *def.TaskType) bool {
 	return t.RareState().Spared.Role == state.IsSpared || int64(dispatch.RetriesUsed(s, e, t)) < int64(allowed(s, n, tt))

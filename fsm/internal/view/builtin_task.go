@@ -36,3 +36,9 @@ func (v View) Prompted(id types.ExecID) bool {
 	e, ok := StateOf(v).Executions.Get(id)
 	return ok && admin.UsesSecretMarkers(StateOf(v), e)
 }
+
+// WouldRetry reports whether the retry settings allow another attempt if an open task fails.
+func (v View) WouldRetry(id types.TaskID) bool {
+	t, ok := StateOf(v).FindTask(id)
+	return ok && flow.WouldRetry(StateOf(v), t)
+}
