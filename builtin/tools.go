@@ -20,7 +20,9 @@ import (
 func Tools(client *http.Client, views Views) Kind {
 	t := &tools{client: client}
 	t.integrated = integrated{typ: "mcp", field: "mcpServer", views: views, ask: t.answer}
-	return t.kind()
+	k := t.kind()
+	k.Log = t.waitWarning
+	return k
 }
 
 type tools struct {
@@ -48,8 +50,9 @@ func (t *tools) answer(ctx context.Context, v fsm.View, i def.Integration, l fsm
 		}
 	} else {
 		name, arguments := readToolCall(f)
+		returnHandle := f.flag(def.ReturnHandleInput, false)
 		if *f.wrong == nil {
-			out, err = toolOutput(callOrPoll(ctx, c, v, l, name, arguments))
+			out, err = toolOutput(callOrPoll(ctx, c, v, l, name, arguments, returnHandle))
 		}
 	}
 	if *f.wrong != nil {
@@ -106,7 +109,7 @@ func readToolCall(f *fields) (name string, arguments json.RawMessage) {
 	}
 	others := map[string]any{}
 	for key, v := range f.of {
-		if !slices.Contains([]string{"mcpServer", "method", "headers", "arguments", "connectionTimeOut", "readTimeOut"}, key) {
+		if !slices.Contains([]string{"mcpServer", "method", "headers", "arguments", "connectionTimeOut", "readTimeOut", def.ReturnHandleInput}, key) {
 			others[key] = v
 		}
 	}

@@ -26,7 +26,7 @@ func TestToolsAreUsedByNameAndByAddress(t *testing.T) {
 		`"mcpServer":"` + s.URL + `","headers":{"Authorization":"Bearer \u0024{workflow.secrets.key\u007d","X-Tenant":"t1"}`,
 	} {
 		wantDone(t, does(t, k, "LIST_MCP_TOOLS", "{"+server+"}"), `{"tools":[{"description":"d","inputSchema":{"type":"object"},"name":"echo"}]}`)
-		for _, input := range []string{`"arguments":{"city":"Ulm"}`, `"city":"Ulm","readTimeOut":1000`} {
+		for _, input := range []string{`"arguments":{"city":"Ulm"}`, `"city":"Ulm","readTimeOut":1000`, `"city":"Ulm","pawlReturnHandle":true`} {
 			wantDone(t, does(t, k, "CALL_MCP_TOOL", "{"+server+`,"method":"echo",`+input+"}"), `"isError":false`, `"structuredContent":{"n":1}`,
 				`{"type":"text","text":"{\"city\":\"Ulm\"}","parsed":{"city":"Ulm"}}`, `"text":"Bearer *** t1"`)
 		}

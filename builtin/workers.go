@@ -78,6 +78,8 @@ type Kind struct {
 	Do func(ctx context.Context, l fsm.Leased) (answer fsm.Body, done bool)
 	// Failure is the answer instead of one that the machine does not take.
 	Failure func(l fsm.Leased, why string) fsm.Body
+	// Log returns a line for the task's log that explains an answer, or "". It may be nil.
+	Log func(l fsm.Leased, answer fsm.Body) string
 }
 
 // Workers serves the kinds of one node: it leases their tasks, has them done, and
@@ -240,6 +242,11 @@ func (w *bench) leased(ctx context.Context, l fsm.Leased) (context.Context, cont
 
 // report takes an answer to the log. One that the machine does not take is a failure.
 func (w *bench) report(ctx context.Context, l fsm.Leased, answer fsm.Body) {
+	if w.kind.Log != nil {
+		if line := w.kind.Log(l, answer); line != "" {
+			w.propose(ctx, &fsm.AppendLogs{Task: l.Task, Lines: []fsm.LogLine{{Text: line}}})
+		}
+	}
 	refused := w.propose(ctx, answer)
 	if refused == nil || refused.Code != fsm.Malformed && refused.Code != fsm.TooLarge {
 		return

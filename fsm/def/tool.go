@@ -18,6 +18,17 @@ const (
 	CancelTool = "pawl_cancel"
 )
 
+const (
+	// ToolHandleOutput is the output of CALL_MCP_TOOL that holds the handle of a tool that is still running.
+	ToolHandleOutput = "pawlHandle"
+	// ReturnHandleInput is the option of CALL_MCP_TOOL that completes the task with such a handle. It has a prefix,
+	// because other input keys are arguments of the tool.
+	ReturnHandleInput = "pawlReturnHandle"
+	// ToolWaitWarning explains why CALL_MCP_TOOL has not completed although the server has responded.
+	ToolWaitWarning = "The tool is still running, so the task waits for its result. To complete the task with the tool's handle instead, " +
+		"set the input " + ReturnHandleInput + " to true."
+)
+
 var workflowOptionFields = []field{{"tool", flag}}
 
 // ToolOption is the member "pawl.tool" of a workflow definition. Earlier versions accepted any value in "pawl", so

@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -45,4 +46,38 @@ func TestMCPTaskRunsASlowToolOnceAndReturnsItsResult(t *testing.T) {
 	c.Work(w)
 	out, err := run.Wait(t.Context())
 	same(t, fmt.Sprint(out, err, payments.Load()), "map[result:map[payment:1]] <nil> 1")
+}
+
+func TestMCPTaskWarnsOfItsWaitUnlessItReturnsTheHandle(t *testing.T) {
+	caller := func(name string) string {
+		return `{"name":"` + name + `","outputParameters":{"handle":"${call.output.structuredContent.handle}"},
+		  "tasks":[{"name":"` + name + `","taskReferenceName":"call","type":"CALL_MCP_TOOL","inputParameters":{"mcpServer":"self","method":"slow"}}]}`
+	}
+	c := sdktest.Start(t, 1, `{"name":"returns","retryCount":0,"inputTemplate":{"pawlReturnHandle":true}}`,
+		`{"name":"slow","pawl":{"tool":true},"tasks":[{"name":"wait","taskReferenceName":"wait","type":"WAIT"}]}`, caller("returns"), caller("waits"))
+	source := fmt.Sprintf(`{"name":"self","type":"mcp","configuration":{"url":"http://%s/mcp?wait=1ms"}}`, c.Address(0))
+	if _, err := c.Client.Integrations().Put(t.Context(), &apiv1.PutIntegrationRequest{Source: source}); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := start(t, c, "returns").Wait(t.Context()); err != nil || out["handle"] == nil {
+		t.Errorf("got %v and %v, want a handle", out, err)
+	}
+
+	const advice = "set the input pawlReturnHandle to true"
+	waits := &apiv1.ExplainExecutionRequest{Id: start(t, c, "waits").ID}
+	var task string
+	polls := map[int64]bool{}
+	eventually(t, "why names the option between two polls", func() bool {
+		why, _ := c.Client.Executions().Explain(t.Context(), waits)
+		for _, r := range why.GetReasons() {
+			if strings.Contains(r.Text, advice) {
+				task, polls[r.Until.AsTime().UnixMilli()] = r.TaskId, true
+			}
+		}
+		return len(polls) > 1
+	})
+	logs, err := c.Client.Tasks().Logs(t.Context(), &apiv1.TaskLogsRequest{TaskId: task})
+	if lines := logs.GetLines(); len(lines) != 1 || !strings.Contains(lines[0].Text, advice) {
+		t.Errorf("got the log %v and %v, want one warning", lines, err)
+	}
 }

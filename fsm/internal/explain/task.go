@@ -80,12 +80,23 @@ func (x *Explainer) job(t *state.Task) {
 	x.due(r.Until)
 }
 
+// awaitsTool reports whether a CALL_MCP_TOOL task has received the handle of a tool that is still running.
+func (x *Explainer) awaitsTool(t *state.Task) bool {
+	if x.S.NodeOf(x.S.ExecOf(t), t.Node).Type != "CALL_MCP_TOOL" {
+		return false
+	}
+	_, ok := expr.Get(t.Output.Bytes(), def.ToolHandleOutput)
+	return ok
+}
+
 // delayed is said of a record that becomes ready, or acts, at a time.
 func (x *Explainer) delayed(t *state.Task) {
 	r := Reason{Kind: WhyDelayed, Until: t.Ready, Text: "The task's start delay ends"}
 	switch {
 	case x.S.NodeOf(x.S.ExecOf(t), t.Node).Called == def.CallSend:
 		r.Text = "The receiver is busy with another operation. The signal is sent"
+	case t.Callback > 0 && x.awaitsTool(t):
+		r.Kind, r.Text = WhyCallback, command.Join(def.ToolWaitWarning, " The task asks for the result again")
 	case t.Callback > 0 && t.Updated != 0:
 		r.Kind, r.Text = WhyCallback, command.Join("The worker asked for a callback after ", command.Itoa(t.Callback), " s. The task becomes ready")
 	case t.Polls == 0 && t.Retry > 0, x.S.Stalled.Has(t.ID):
