@@ -10,6 +10,7 @@ import (
 const clashFix = "rename one of the steps, or add the step option shared if they are the same code: docs/services.md#where-a-step-runs"
 
 // stepClashes reports the steps with which one program can affect another. An equal name alone is harmless.
+// A clash is only advice, because the programs may share the code of the step.
 func (r *Report) stepClashes(clashes []*apiv1.StepClash) {
 	for _, c := range clashes {
 		subject := fmt.Sprintf("workers with different functions serve step %q (%s)", c.Queue, strings.Join(c.Workers, ", "))
@@ -18,7 +19,7 @@ func (r *Report) stepClashes(clashes []*apiv1.StepClash) {
 		case len(c.Workers) == 1:
 			advise(fmt.Sprintf("worker %s serves no function, so it also runs step %q for the functions of worker %s", c.StepWorker, c.Queue, c.Workers[0]))
 		case len(risks) > 0:
-			r.add(Warning, "", subject+", so a task can run the wrong code: "+strings.Join(risks, "; "), clashFix)
+			advise(subject + ", so a task can run the wrong code: " + strings.Join(risks, "; "))
 		case c.DefaultsInCode:
 			advise(subject + ", and all use the retries and timeouts of the worker that started last")
 		}

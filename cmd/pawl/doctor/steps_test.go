@@ -1,24 +1,30 @@
 package doctor
 
 import (
+	"strings"
 	"testing"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
-func TestOnlyClashesThatCanMisdirectATaskAreWarnings(t *testing.T) {
+func TestClashesOfStepsAreOnlyAdvice(t *testing.T) {
 	two := []string{"orders", "shipping"}
-	for clash, want := range map[*apiv1.StepClash][2]int{
-		{Workers: two}:                          {0, 0},
-		{Workers: two, UnrestrictedTasks: true}: {1, 0},
-		{Workers: two, InWorkflow: true}:        {1, 0},
-		{Workers: two, StepWorker: "jobs"}:      {1, 0},
-		{Workers: two, DefaultsInCode: true}:    {0, 1},
-		{Workers: two[:1], StepWorker: "jobs"}:  {0, 1},
+	for clash, want := range map[*apiv1.StepClash]string{
+		{Workers: two}:                          "",
+		{Workers: two, UnrestrictedTasks: true}: "can run the wrong code: a job",
+		{Workers: two, InWorkflow: true}:        "can run the wrong code: a JSON workflow",
+		{Workers: two, StepWorker: "jobs"}:      "can run the wrong code: worker jobs",
+		{Workers: two, DefaultsInCode: true}:    "the worker that started last",
+		{Workers: two[:1], StepWorker: "jobs"}:  "for the functions of worker orders",
 	} {
 		var r Report
-		if r.stepClashes([]*apiv1.StepClash{clash}); [2]int{len(r.Findings), len(r.Advice)} != want {
-			t.Errorf("%v: got %+v, want %d warnings and %d pieces of advice", clash, r, want[0], want[1])
+		var got string
+		r.stepClashes([]*apiv1.StepClash{clash})
+		for _, f := range r.Advice {
+			got += f.What
+		}
+		if len(r.Findings) > 0 || (got == "") != (want == "") || !strings.Contains(got, want) {
+			t.Errorf("%v: got %+v, want only advice with %q", clash, r, want)
 		}
 	}
 }
