@@ -79,6 +79,7 @@ func (p *Parts) storeFigures() []meter.Sample {
 		meter.SnapshotIndex.Is(index),
 		meter.SnapshotBytes.Is(size),
 		meter.SnapshotTimes.Took(&p.Snapshots.took),
+		meter.SnapshotRetries.Is(float64(p.Snapshots.retries.Load())),
 		meter.SnapshotFailures.Is(float64(p.Snapshots.failed.Load())))
 }
 

@@ -55,9 +55,10 @@ type Snapshots struct {
 	share   float64 // by which this node waits longer, so that not all write at once
 	log     *slog.Logger
 
-	failed atomic.Int64
-	cost   atomic.Int64 // nanoseconds that the last one took
-	took   meter.Histogram
+	failed  atomic.Int64
+	retries atomic.Int64 // the failed attempts at the snapshot that is due
+	cost    atomic.Int64 // nanoseconds that the last one took
+	took    meter.Histogram
 }
 
 // Run takes snapshots when they are due, until ctx ends.
@@ -81,12 +82,15 @@ func (s *Snapshots) Run(ctx context.Context) error {
 		r.idle = load.idle(s.replica, quietShare)
 		why := r.due()
 		if why == "" {
+			s.retries.Store(0) // for example, the leader has sent a snapshot
 			continue
 		}
 		switch err := s.take(ctx, why); {
 		case err == nil:
 			last, pause = now, snapshotRetryMin
+			s.retries.Store(0)
 		case ctx.Err() == nil:
+			s.retries.Add(1)
 			s.log.Warn("snapshot failed", "err", err, "again", pause)
 			notBefore = now.Add(pause)
 			pause = min(2*pause, snapshotRetryMax)

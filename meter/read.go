@@ -48,6 +48,12 @@ func key(name string, labels []string) string {
 // Value returns the value of a Gauge or Counter. Label values are in the order of the label names.
 func (r Reading) Value(f *Figure, labels ...string) float64 { return r.Named(f.Name, labels...) }
 
+// Has reports whether the node reported a metric without labels. An older node lacks newer metrics.
+func (r Reading) Has(f *Figure) bool {
+	_, ok := r[key(f.Name, nil)]
+	return ok
+}
+
 // Named returns the value of a gauge or counter that this package does not declare.
 func (r Reading) Named(name string, labels ...string) float64 { return r[key(name, labels)].value }
 

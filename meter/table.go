@@ -161,6 +161,7 @@ var (
 	SnapshotBytes      = figure(Gauge, "pawl_snapshot_bytes", "Size of the newest snapshot.")
 	SnapshotTimes      = figure(Durations, "pawl_snapshot_seconds", "Time to write a snapshot.")
 	SnapshotFailures   = figure(Counter, "pawl_snapshot_failures_total", "Snapshots that failed.")
+	SnapshotRetries    = figure(Gauge, "pawl_snapshot_consecutive_failures", "Failed attempts to write the snapshot that is due; 0 if none is due.")
 	ErasureAge         = figure(Gauge, "pawl_erasure_age_seconds", "Time since the start of the last completed erasure. Executions that were deleted earlier are no longer on the disk of this node.")
 )
 

@@ -57,6 +57,21 @@ func TestMetricsOfANodeRevealItsProblems(t *testing.T) {
 	expect(t, sound)
 }
 
+func TestSnapshotFailuresAreAWarningOnlyWhileTheyRepeat(t *testing.T) {
+	for retries, want := range map[float64][]string{0: nil, 1: nil, 3: {"warning a: 3 snapshots failed"}} {
+		text, err := meter.Text([]meter.Sample{meter.SnapshotFailures.Is(5), meter.SnapshotRetries.Is(retries)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		n, r := &node{addr: "a"}, &Report{}
+		if n.metrics, err = meter.Read(strings.NewReader(text)); err != nil {
+			t.Fatal(err)
+		}
+		r.examine(n)
+		expect(t, r, want...)
+	}
+}
+
 func TestMembersTellWhatIsWrongWithTheOthers(t *testing.T) {
 	member := func(id string, alive bool, applied uint64, version string) *apiv1.Member {
 		return &apiv1.Member{NodeId: id, ClientAddress: id, Voter: true, Alive: alive, Applied: applied, Version: version, Self: id == "a"}

@@ -218,9 +218,21 @@ func (r *Report) examine(n *node) {
 	if panics := int(f.Value(meter.ApplyPanics)); panics > 0 {
 		r.add(Warning, n.addr, "the state machine rolled back "+count(panics, "panic")+", which may have paused executions", "docs/alerts.md#pawlapplypanics")
 	}
-	if failed := f.Value(meter.SnapshotFailures); failed > 0 {
+	if failed := failingSnapshots(f); failed > 0 {
 		r.add(Warning, n.addr, fmt.Sprintf("%.0f snapshots failed, so the Raft log keeps growing", failed), "the node's log gives the cause; see docs/operations.md#disk-and-memory-limits")
 	}
+}
+
+// failingSnapshots returns the number of failures if a node cannot write snapshots, and otherwise 0. A single failure
+// is normal while a node catches up.
+func failingSnapshots(f meter.Reading) float64 {
+	if !f.Has(meter.SnapshotRetries) { // an older node reports only the total
+		return f.Value(meter.SnapshotFailures)
+	}
+	if retries := f.Value(meter.SnapshotRetries); retries > 1 {
+		return retries
+	}
+	return 0
 }
 
 // queues returns the queues from a node's local state.
