@@ -1129,6 +1129,9 @@ type QueueReady = command.QueueReady
 // QueueResumed is [command.QueueResumed].
 const QueueResumed = command.QueueResumed
 
+// QuotedKeys is [command.QuotedKeys].
+const QuotedKeys = command.QuotedKeys
+
 // RaiseIncarnation is [command.RaiseIncarnation].
 type RaiseIncarnation = command.RaiseIncarnation
 
@@ -1524,6 +1527,9 @@ const Triggers = command.Triggers
 
 // Unproven is [command.Unproven].
 const Unproven = command.Unproven
+
+// UnquoteKey is [command.UnquoteKey].
+func UnquoteKey(key string) (string, bool) { return command.UnquoteKey(key) }
 
 // Unsearched is [command.Unsearched].
 const Unsearched = command.Unsearched
@@ -2472,11 +2478,6 @@ func MayGrow(b command.Body) bool { return view.MayGrow(b) }
 // MixesJobAndWorkflow is [view.MixesJobAndWorkflow].
 func MixesJobAndWorkflow(b command.Body, holder *types.Kept) bool {
 	return view.MixesJobAndWorkflow(b, holder)
-}
-
-// NewestArchived is [view.NewestArchived].
-func NewestArchived(past view.Past, key state.StartKey) (newest types.ExecID, _ error) {
-	return view.NewestArchived(past, key)
 }
 
 // Notice is [view.Notice].

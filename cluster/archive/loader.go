@@ -189,7 +189,7 @@ func (l *Loader) withKeyEvidence(ctx context.Context, c *fsm.Command, mayBlock b
 
 // Holder implements builtin.Archive.
 func (l *Loader) Holder(ctx context.Context, v fsm.View, key fsm.StartKey) (fsm.Outside, error) {
-	newest, err := fsm.NewestArchived(l.archive.Past(ctx, v), key)
+	newest, err := v.ArchivedHolder(l.archive.Past(ctx, v), key)
 	return v.KeyEvidence(key, newest), err
 }
 

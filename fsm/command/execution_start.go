@@ -24,21 +24,22 @@ const MaxStartDelay types.Millis = 36_525 * 24 * 3_600_000
 // StartExecution starts an execution of a registered or inline definition. It is
 // answered with the execution's id.
 type StartExecution struct {
-	Name        string
-	Version     int32  // 0: the highest registered
-	Definition  []byte // inline definition; Name and Version are then taken from it
-	Input       []byte // JSON object; empty means {}
-	Correlation string
-	Priority    int32
-	Domains     []Domain // ascending by Type
-	Key         string   // idempotency key, scoped to the definition's name
-	Strategy    Strategy
-	CreatedBy   string
-	Event       string
-	Context     RequestContext
-	Delay       types.Millis // the time between the creation of the execution and its first task
-	Tool        *ToolCall    // set for the call of an MCP tool
-	Build       string       // pins a function or a job to this build instead of a promoted one
+	Name         string
+	Version      int32  // 0: the highest registered
+	Definition   []byte // inline definition; Name and Version are then taken from it
+	Input        []byte // JSON object; empty means {}
+	Correlation  string
+	Priority     int32
+	Domains      []Domain // ascending by Type
+	Key          string   // idempotency key, scoped to the definition's name
+	Strategy     Strategy
+	CreatedBy    string
+	Event        string
+	Context      RequestContext
+	Delay        types.Millis // the time between the creation of the execution and its first task
+	Tool         *ToolCall    // set for the call of an MCP tool
+	Build        string       // pins a function or a job to this build instead of a promoted one
+	KeyWasQuoted bool         // Key is the result of UnquoteKey
 }
 
 // DefinitionName returns the name of the definition to start.
@@ -55,6 +56,9 @@ func (c *StartExecution) ToleratesFullQueue(rej *Rejection) bool {
 }
 
 func (c *StartExecution) feature() *Feature {
+	if c.KeyWasQuoted {
+		return featureQuotedKeys
+	}
 	if c.Build != "" {
 		return FeatureBuilds
 	}
@@ -89,6 +93,7 @@ func (c *StartExecution) fields(f *store.Codec) {
 	store.Signed(f, 70, &c.Delay)
 	store.Optional(f, 90, &c.Tool, (*ToolCall).Fields)
 	store.Str(f, 150, &c.Build)
+	f.Flag(196, &c.KeyWasQuoted)
 }
 
 func (c *StartExecution) validate() *Rejection {

@@ -119,6 +119,7 @@ func everyCommand() []*command.Command {
 		&command.Command{Body: withRetries(buildWith("shop/1", "f.v1", "pay"), 1)}, &command.Command{Body: &command.PromoteBuild{Build: "shop/1", Percent: 5, Take: true}},
 		&command.Command{Body: &command.DeleteBuild{Build: "shop/1"}}, &command.Command{Body: &command.SetBuildWaker{Build: "shop/1", Waker: command.BuildWaker{Sink: "webhook:shop", Max: 2}}},
 		&command.Command{Body: &command.StartExecution{Name: "f", Build: "shop/1"}},
+		&command.Command{Body: &command.StartExecution{Name: "f", Key: "k", KeyWasQuoted: true}},
 		&command.Command{Body: &command.StartReplay{Exec: id, Build: "shop/b", Seconds: 30}},
 		&command.Command{Body: &command.PauseDispatch{Resume: true}}, &command.Command{Body: &command.RaiseVersion{To: command.Version13, ValueSecret: []byte{1}}},
 		&command.Command{Body: &command.SetTracing{TracingSettings: sampleAll, Salt: 9}}, &command.Command{Body: &command.MarkSpansSent{Number: 9}},

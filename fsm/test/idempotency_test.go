@@ -2,6 +2,7 @@ package fsm_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/pawlhq/pawl/fsm/command"
@@ -14,12 +15,15 @@ import (
 	"github.com/pawlhq/pawl/fsm/types"
 )
 
-// holder returns the newest archived execution with a key.
-func (o *outside) holder(key state.StartKey) (newest types.ExecID) {
+// holder returns the newest archived execution that a key finds.
+func (o *outside) holder(v view.View, key state.StartKey) (newest types.ExecID) {
 	for id, k := range o.kept {
 		if archive.HasKey(k, key.Definition, key.Key) && id.Compare(newest) > 0 {
 			newest = id
 		}
+	}
+	if newest.IsZero() && strings.HasSuffix(key.Key, `"`) {
+		newest, _ = v.ArchivedHolder(o, key)
 	}
 	return newest
 }
@@ -28,7 +32,7 @@ func (o *outside) holder(key state.StartKey) (newest types.ExecID) {
 func (o *outside) withEvidence(v view.View, b command.Body) *command.Command {
 	c := &command.Command{Body: b}
 	if key, ok := v.KeyToLookUp(b); ok {
-		c.Outside = v.KeyEvidence(key, o.holder(key))
+		c.Outside = v.KeyEvidence(key, o.holder(v, key))
 	}
 	return c
 }
@@ -37,7 +41,7 @@ func (o *outside) withEvidence(v view.View, b command.Body) *command.Command {
 func (o *outside) resolution(v view.View) *command.ResolveKeys {
 	c := &command.ResolveKeys{At: v.Index()}
 	for key := range v.PendingKeys() {
-		c.Holders = append(c.Holders, command.KeyHolder{Key: key.Term(), Exec: o.holder(key)})
+		c.Holders = append(c.Holders, command.KeyHolder{Key: key.Term(), Exec: o.holder(v, key)})
 	}
 	return c
 }
@@ -58,7 +62,7 @@ func (w *twin) serveLookups(o *outside) {
 		input, _ := expr.Get(l.Input, "input")
 		q := command.ObjectReader{In: input}
 		key := state.StartKey{Definition: q.Text("definition"), Key: q.Text("key")}
-		evidence := view.Snapshot(w.a).KeyEvidence(key, o.holder(key))
+		evidence := view.Snapshot(w.a).KeyEvidence(key, o.holder(view.Snapshot(w.a), key))
 		if key.Key == "" {
 			evidence.Holder, _ = types.ParseExecID(q.Text("execution"))
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/internal/archive"
 	"github.com/pawlhq/pawl/fsm/internal/deploy"
 	"github.com/pawlhq/pawl/fsm/internal/dispatch"
+	"github.com/pawlhq/pawl/fsm/internal/render"
 	"github.com/pawlhq/pawl/fsm/internal/state"
 )
 
@@ -37,6 +38,9 @@ func raiseVersion(s *state.State, c *command.RaiseVersion) (command.Result, *com
 	}
 	if s.Version < dispatch.KeysIdentifyWork && c.To >= dispatch.KeysIdentifyWork && s.Executions.Len() > 0 {
 		s.KeyHistory = &state.KeyHistory{Upgraded: s.Index}
+	}
+	if s.Version == render.QuotesAreRemoved && c.To >= command.QuotedKeys {
+		dispatch.ChangeKeyHistory(s, func(h *state.KeyHistory) { h.QuotesRecorded = s.Index })
 	}
 	s.Version = c.To
 	if s.ValueSecret == "" && s.Since(command.KeysSurviveRestores) {

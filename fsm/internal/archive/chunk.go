@@ -28,10 +28,11 @@ const (
 // ChunkIndex is the Body of a chunked execution. It is a stored format. Its tags follow those of state.Remains, so an
 // older binary rejects it.
 type ChunkIndex struct {
-	groups      []groupSize
-	queues      []state.NamedQueue
-	Key         string // the idempotency key
-	firstSerial uint32 // of the oldest task, or 0 without tasks
+	groups       []groupSize
+	queues       []state.NamedQueue
+	Key          string // the idempotency key
+	firstSerial  uint32 // of the oldest task, or 0 without tasks
+	KeyWasQuoted bool
 }
 
 // Fields encodes or decodes the index.
@@ -40,6 +41,7 @@ func (x *ChunkIndex) Fields(f *store.Codec) {
 	store.List(f, 61, &x.queues, (*state.NamedQueue).Fields)
 	store.Str(f, 62, &x.Key)
 	store.Num(f, 63, &x.firstSerial)
+	f.Flag(64, &x.KeyWasQuoted)
 }
 
 // groupSize holds the lengths of the two byte strings of a group.
@@ -133,7 +135,7 @@ type chunkEncoder struct {
 
 // NewChunkEncoder divides an execution into groups. s must not change afterwards.
 func NewChunkEncoder(s *state.State, e *state.Execution) *chunkEncoder {
-	c := &chunkEncoder{ChunkIndex: ChunkIndex{Key: e.IndexedKey()}}
+	c := &chunkEncoder{ChunkIndex: ChunkIndex{Key: e.IndexedKey(), KeyWasQuoted: e.Linked().KeyWasQuoted}}
 	var named state.Remains
 	for _, next := range rowCursors(s, e) {
 		for next != nil {

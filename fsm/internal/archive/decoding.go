@@ -97,7 +97,7 @@ func readChunks(k *types.Kept, first, offset, size int) ([]byte, error) {
 }
 
 // IndexOfKept returns the index of an archived execution, and reads no chunk. For an execution without chunks, it sets
-// only Key and firstSerial.
+// only Key, KeyWasQuoted and firstSerial.
 func IndexOfKept(k *types.Kept) (index ChunkIndex, err error) {
 	if k.Chunks > 0 {
 		f := store.Read(k.Body)
@@ -109,7 +109,7 @@ func IndexOfKept(k *types.Kept) (index ChunkIndex, err error) {
 		return index, err
 	}
 	if r.Execution != nil {
-		index.Key = r.Execution.IndexedKey()
+		index.Key, index.KeyWasQuoted = r.Execution.IndexedKey(), r.Execution.Linked().KeyWasQuoted
 	}
 	if len(r.Tasks) > 0 {
 		index.firstSerial = r.Tasks[0].ID.Serial

@@ -3,6 +3,7 @@ package flow
 import (
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/internal/dispatch"
+	"github.com/pawlhq/pawl/fsm/internal/render"
 	"github.com/pawlhq/pawl/fsm/internal/state"
 	"github.com/pawlhq/pawl/fsm/types"
 )
@@ -28,13 +29,21 @@ func KeyOf(s *state.State, e *state.Execution) state.StartIndexKey {
 // HolderOfKey returns the holder of a key, zero if the key is free. The rejection is Unsearched: the
 // answer depends on the archive, and the current command has no current evidence for the key.
 func HolderOfKey(s *state.State, key state.StartIndexKey, strategy command.Strategy) (types.ExecID, *command.Rejection) {
+	holder, rej := holderByEvidence(s, key, strategy)
+	if rej == nil && holder.IsZero() {
+		holder = render.ExecutionWithKey(s, key) // it may have lost its quotes
+	}
+	return holder, rej
+}
+
+func holderByEvidence(s *state.State, key state.StartIndexKey, strategy command.Strategy) (types.ExecID, *command.Rejection) {
 	holder, certain := HolderInState(s, key, strategy)
 	if certain {
 		return holder, nil
 	}
 	term := state.KeyTerm(key.Name, key.Key)
 	for _, found := range s.Scratch.Holders {
-		if found.Key != term || s.Scratch.HoldersAt < keyChanged(s, term) || !found.Exec.IsZero() && s.Scratch.HoldersAt < s.EvidenceFrom {
+		if found.Key != term || s.Scratch.HoldersAt < keyChanged(s, key) || !found.Exec.IsZero() && s.Scratch.HoldersAt < s.EvidenceFrom {
 			continue
 		}
 		if found.Exec.Compare(holder) > 0 {
@@ -58,7 +67,7 @@ func HolderInState(s *state.State, key state.StartIndexKey, strategy command.Str
 		holder = other
 		e, found = s.Find(holder)
 	}
-	return holder, found && !e.KeyShared || strategy == command.FailOnRunning || keyChanged(s, state.KeyTerm(key.Name, key.Key)) == 0
+	return holder, found && !e.KeyShared || strategy == command.FailOnRunning || keyChanged(s, key) == 0
 }
 
 func newestSharing(s *state.State, key state.StartIndexKey) (types.ExecID, bool) {
@@ -125,8 +134,12 @@ func KeyConflict(s *state.State, e *state.Execution) *command.Rejection {
 
 // keyChanged returns an index at or after the last change of the archived executions with a key. It is 0
 // if no execution with the key was ever archived.
-func keyChanged(s *state.State, term uint64) uint64 {
-	changed, _ := s.ArchiveChanges.Get(KeyBucket(term))
+func keyChanged(s *state.State, key state.StartIndexKey) uint64 {
+	changed, _ := s.ArchiveChanges.Get(KeyBucket(state.KeyTerm(key.Name, key.Key)))
+	if plain, quoted := render.UnquotedKey(s, key); quoted {
+		unquoted, _ := s.ArchiveChanges.Get(KeyBucket(state.KeyTerm(plain.Name, plain.Key)))
+		changed = max(changed, unquoted)
+	}
 	return max(changed, s.LeftWithKey)
 }
 
@@ -191,7 +204,7 @@ func ReclaimKey(s *state.State, e *state.Execution) {
 func releasedKeyConflict(s *state.State, e *state.Execution) *command.Rejection {
 	key := KeyOf(s, e)
 	holder, certain := HolderInState(s, key, command.ReturnExisting)
-	if holder.IsZero() && !certain && keyChanged(s, state.KeyTerm(key.Name, key.Key)) >= e.Links.KeyReleased {
+	if holder.IsZero() && !certain && keyChanged(s, key) >= e.Links.KeyReleased {
 		var unsearched *command.Rejection
 		if holder, unsearched = HolderOfKey(s, key, command.ReturnExisting); unsearched != nil {
 			return command.Reject(command.Conflict, "execution ", e.ID.String(), " cannot run again: it was refused, and an archived execution may have used its ",

@@ -28,6 +28,11 @@ func ResolveStartKey(s *state.State, c *state.Change) *command.Rejection {
 		return nil
 	}
 	old, rej := holderForStart(s, s.StartKeyFor(x.Compiled, req.Key, req.Input), req.Strategy, x.Proven)
+	if req.KeyWasQuoted { // Another start may have taken the key with its quotes since the node looked for it.
+		if id, _ := HolderInState(s, s.StartKeyFor(x.Compiled, command.QuoteKey(req.Key), req.Input), req.Strategy); !id.IsZero() {
+			old, rej = id, nil
+		}
+	}
 	if rej != nil || old.IsZero() {
 		return rej
 	}
@@ -85,6 +90,9 @@ func DraftExecution(s *state.State, c *state.Change) {
 		Priority: int8(req.Priority), Domains: slices.Clone(req.Domains), StartedBy: c.Start.StartedBy, Undoes: c.Start.Undoes,
 	}
 	setStartOptions(s, c.E, p, req.Delay)
+	if req.KeyWasQuoted {
+		s.Link(c.E, func(l *state.Links) { l.KeyWasQuoted = true })
+	}
 }
 
 // CheckStartLimit rejects a start that its limit neither admits nor queues.

@@ -10,6 +10,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/internal/build"
 	"github.com/pawlhq/pawl/fsm/internal/dispatch"
 	"github.com/pawlhq/pawl/fsm/internal/flow"
+	"github.com/pawlhq/pawl/fsm/internal/render"
 	"github.com/pawlhq/pawl/fsm/internal/state"
 	"github.com/pawlhq/pawl/fsm/types"
 )
@@ -173,7 +174,7 @@ func requestOverflow(s *state.State, target *state.Execution, name string, size 
 func AddressedExecution(s *state.State, p *def.Plan, in *requestInput) (*state.Execution, bool) {
 	id := in.id
 	if in.key != "" {
-		id, _ = s.Keys.Get(state.StartIndexKey{Name: p.RequestTo, Key: in.key})
+		id = render.ExecutionWithKey(s, state.StartIndexKey{Name: p.RequestTo, Key: in.key})
 	}
 	e, ok := s.Find(id)
 	return e, ok && e.Function != nil && s.PlanOf(e).Name == p.RequestTo

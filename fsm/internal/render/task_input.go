@@ -111,7 +111,7 @@ func ReceiverOf(s *state.State, input []byte) (id types.ExecID) {
 		id, _ = types.ParseExecID(text)
 		return id
 	}
-	id, _ = s.Keys.Get(state.StartIndexKey{Name: q.Text("definition"), Key: q.Text("key")})
+	id = ExecutionWithKey(s, state.StartIndexKey{Name: q.Text("definition"), Key: q.Text("key")})
 	if e, ok := s.Find(id); !ok || e.Status.Terminal() {
 		return types.ExecID{}
 	}

@@ -116,6 +116,7 @@ type keyLinks struct {
 	KeyReleased uint64
 	// KeyPinned means that no refusal may release the key, and Refused that the execution is about to fail with one.
 	KeyPinned, Refused bool
+	KeyWasQuoted       bool // as in command.StartExecution
 }
 
 func (l *keyLinks) fields(f *store.Codec) {
@@ -123,6 +124,7 @@ func (l *keyLinks) fields(f *store.Codec) {
 	store.Num(f, 151, &l.KeyReleased)
 	f.Flag(152, &l.KeyPinned)
 	f.Flag(153, &l.Refused)
+	f.Flag(196, &l.KeyWasQuoted)
 }
 
 // HasReleasedKey reports whether e has released its idempotency key.
@@ -142,13 +144,15 @@ func keyGenerationFields(f *store.Codec, bucket *uint32, g *KeyGeneration) {
 
 // KeyHistory holds the events that concern all buckets. It is never changed in place.
 type KeyHistory struct {
-	Upgraded uint64         // the index at which a State with executions reached dispatch.KeysIdentifyWork
-	Losses   uint32         // the accepted losses of history, which free unknown keys
-	Restores []types.Millis // the time of each restored backup, oldest first
+	Upgraded       uint64         // the index at which a State with executions reached dispatch.KeysIdentifyWork
+	Losses         uint32         // the accepted losses of history, which free unknown keys
+	Restores       []types.Millis // the time of each restored backup, oldest first
+	QuotesRecorded uint64         // the index at which a State that removed quotes without a record reached command.QuotedKeys
 }
 
 func (h *KeyHistory) fields(f *store.Codec) {
 	store.Num(f, 1, &h.Upgraded)
 	store.Num(f, 2, &h.Losses)
 	store.Each(f, 3, &h.Restores, store.Signed)
+	store.Num(f, 9, &h.QuotesRecorded)
 }

@@ -63,6 +63,9 @@ func IsRepeat(s *state.State, c *command.Command) bool {
 // keyPreventsStart reports whether the idempotency key has a holder, or must first be looked up in the archive.
 func keyPreventsStart(s *state.State, c *command.StartExecution, archive command.Outside) bool {
 	holder, certain := flow.HolderInState(s, render.StartKeyOf(s, c), c.Strategy)
+	if holder.IsZero() {
+		holder = render.ExecutionWithKey(s, render.StartKeyOf(s, c))
+	}
 	if c.Strategy == command.FailOnRunning {
 		e, ok := s.Find(holder)
 		return ok && !e.Status.Terminal()

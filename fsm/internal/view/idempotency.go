@@ -28,9 +28,10 @@ func (v View) FindByKey(definition, key, scope string, past Past) (types.ExecID,
 	case !state.HasScopedKeys(p) && scope != "":
 		return types.ExecID{}, command.BadField("scope", "must be empty, because ", command.Quote(definition), " is neither a method nor a request")
 	}
-	holder, certain := flow.HolderInState(s, state.StartIndexKey{Name: definition, Key: state.ScopedKey(scope, key)}, command.ReturnExisting)
+	indexed := state.StartIndexKey{Name: definition, Key: state.ScopedKey(scope, key)}
+	holder, certain := flow.HolderInState(s, indexed, command.ReturnExisting)
 	if !certain && past != nil {
-		archived, err := NewestArchived(past, state.StartKey{Definition: definition, Key: state.ScopedKey(scope, key)})
+		archived, err := v.ArchivedHolder(past, state.StartKey{Definition: definition, Key: indexed.Key})
 		if err != nil {
 			return types.ExecID{}, err
 		}
@@ -39,39 +40,59 @@ func (v View) FindByKey(definition, key, scope string, past Past) (types.ExecID,
 		}
 	}
 	if holder.IsZero() {
+		holder = render.ExecutionWithKey(s, indexed) // it may have lost its quotes
+	}
+	if holder.IsZero() {
 		return types.ExecID{}, state.NotFound("no execution of ", command.Quote(definition), " has the key ", command.Quote(key))
 	}
 	return holder, nil
 }
 
-// KeyIsUsed reports whether an execution in State or in past, which may be nil, has the key of a start.
+// KeyIsUsed reports whether an execution in State or in past, which may be nil, has exactly the key of a start.
 func (v View) KeyIsUsed(c *command.StartExecution, past Past) (bool, error) {
 	key := render.StartKeyOf(StateOf(v), c)
 	if holder, certain := flow.HolderInState(StateOf(v), key, command.ReturnExisting); certain || !holder.IsZero() || past == nil {
 		return !holder.IsZero(), nil
 	}
-	holder, err := NewestArchived(past, state.StartKey{Definition: key.Name, Key: key.Key})
+	holder, _, err := newestArchived(past, state.StartKey{Definition: key.Name, Key: key.Key})
 	return !holder.IsZero(), err
 }
 
-// NewestArchived returns the newest archived execution with a key, or the zero id.
-func NewestArchived(past Past, key state.StartKey) (newest types.ExecID, _ error) {
+// ArchivedHolder returns the newest archived execution that a key finds, or the zero id. For a key in quotes, that may
+// be an execution that has lost them; see command.QuotedKeys.
+func (v View) ArchivedHolder(past Past, key state.StartKey) (types.ExecID, error) {
+	s, indexed := StateOf(v), state.StartIndexKey{Name: key.Definition, Key: key.Key}
+	holder, _, err := newestArchived(past, key)
+	plain, quoted := render.UnquotedKey(s, indexed)
+	if err != nil || !holder.IsZero() || !quoted || s.Keys.Has(indexed) || s.Keys.Has(plain) {
+		return holder, err
+	}
+	holder, wasQuoted, err := newestArchived(past, state.StartKey{Definition: plain.Name, Key: plain.Key})
+	if err != nil || !render.MayHaveHadQuotes(s, holder, wasQuoted) {
+		return types.ExecID{}, err
+	}
+	return holder, nil
+}
+
+// newestArchived returns the newest archived execution with exactly this key, or the zero id.
+func newestArchived(past Past, key state.StartKey) (newest types.ExecID, wasQuoted bool, _ error) {
 	term := key.Term()
 	cursor := past.Scan(PastQuery{Any: [][]uint64{{term}}, Key: term, Definitions: []string{key.Definition}, From: math.MinInt64, To: math.MaxInt64})
 	defer cursor.Close()
 	for {
 		k, err := cursor.Next()
 		if err != nil || k == nil {
-			return newest, err
+			return newest, wasQuoted, err
 		}
 		if !archive.HasKey(k, key.Definition, key.Key) {
 			continue
 		}
 		if k.Exec.Compare(newest) > 0 {
-			newest = k.Exec
+			index, _ := archive.IndexOfKept(k) // HasKey has decoded it
+			newest, wasQuoted = k.Exec, index.KeyWasQuoted
 		}
 		if !archive.MayHaveRestarted(k) { // the scan is by start time, so all that follow have lower ids
-			return newest, nil
+			return newest, wasQuoted, nil
 		}
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -211,16 +210,11 @@ const (
 	differentBody  = "different-body"
 )
 
-var (
-	// quotedKey matches a non-empty string of a structured header field (RFC 8941).
-	quotedKey  = regexp.MustCompile(`^"(?:[ !#-\[\]-~]|\\["\\])+"$`)
-	keyEscapes = strings.NewReplacer(`\"`, `"`, `\\`, `\`)
-)
-
 // unquoteKey removes the quotes from the key of a call. Earlier releases stored them, so the quotes stay if an execution
 // has that key, or if the cluster may still have such a node.
 func unquoteKey(ctx context.Context, n *node.Node, start *fsm.StartExecution) error {
-	if !quotedKey.MatchString(start.Key) {
+	plain, quoted := fsm.UnquoteKey(start.Key)
+	if !quoted {
 		return nil
 	}
 	v, err := n.RetriedView(ctx)
@@ -229,7 +223,7 @@ func unquoteKey(ctx context.Context, n *node.Node, start *fsm.StartExecution) er
 	}
 	used, err := v.KeyIsUsed(start, n.Past(ctx, v))
 	if err == nil && !used {
-		start.Key = keyEscapes.Replace(start.Key[1 : len(start.Key)-1])
+		start.Key, start.KeyWasQuoted = plain, v.Version() >= fsm.QuotedKeys
 	}
 	return err
 }

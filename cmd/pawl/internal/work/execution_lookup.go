@@ -19,6 +19,9 @@ import (
 // maxCandidates is the number of executions that the error for an ambiguous short id lists.
 const maxCandidates = 5
 
+// maxQuotedCandidates limits the executions that a lookup of a key in quotes examines, because each needs two requests.
+const maxQuotedCandidates = 100
+
 // executionLookup lets a command take --key or a short id in place of an execution id.
 type executionLookup struct {
 	g               *cli.Globals
@@ -132,7 +135,7 @@ func (l *executionLookup) findByKey(ctx context.Context, c *pawl.Client) (string
 	case err != nil:
 		return "", err
 	case e == nil:
-		return "", cli.Refusalf("not_found", "no execution of %s has the key %q", cmp.Or(l.definition, "any definition"), l.key)
+		return l.findByQuotedKey(ctx, c)
 	}
 	if err := checkOneScope(ctx, c, e); err != nil || l.definition != "" {
 		return e.Id, err
@@ -142,6 +145,50 @@ func (l *executionLookup) findByKey(ctx context.Context, c *pawl.Client) (string
 		return "", cli.Usagef("key: executions of both %s and %s have this key; choose one with --definition", e.Definition, other.Definition)
 	}
 	return e.Id, err
+}
+
+// findByQuotedKey returns the only execution that /call has started with the key. /call stores a key without its quotes.
+func (l *executionLookup) findByQuotedKey(ctx context.Context, c *pawl.Client) (id string, _ error) {
+	notFound := cli.Refusalf("not_found", "no execution of %s has the key %q", cmp.Or(l.definition, "any definition"), l.key)
+	plain, quoted := fsm.UnquoteKey(l.key)
+	if !quoted {
+		return "", notFound
+	}
+	query := keyIs(plain)
+	if l.definition != "" {
+		query += " AND workflowType = " + cli.QueryLiteral(l.definition)
+	}
+	for e, err := range c.Search(ctx, pawl.Search{Query: query, Limit: maxQuotedCandidates}) {
+		if err != nil {
+			return "", err
+		}
+		holder, err := holderInScopeOf(ctx, c, e.Id, l.key)
+		switch {
+		case err != nil:
+			return "", err
+		case holder != "" && id != "" && holder != id:
+			return "", cli.Usagef("key: several executions have this key, including %s and %s; pass --definition or an id", id, holder)
+		}
+		id = cmp.Or(id, holder)
+	}
+	if id == "" {
+		return "", notFound
+	}
+	return id, nil
+}
+
+// holderInScopeOf returns the execution that a key finds in the definition and scope of another execution, or "".
+func holderInScopeOf(ctx context.Context, c *pawl.Client, id, key string) (string, error) {
+	res, err := c.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: id})
+	if err != nil {
+		return "", err
+	}
+	e := res.Execution
+	find := &apiv1.FindExecutionRequest{Definition: e.Definition, Key: key, Scope: e.EntityKey}
+	if e.RequestFunction != "" {
+		find.Scope = keyScope(e.Input)
+	}
+	return findExecution(ctx, c, find)
 }
 
 // findByShortID returns the only execution that a short id matches.

@@ -251,29 +251,47 @@ func checkOneScope(ctx context.Context, c *pawl.Client, e *apiv1.Execution) erro
 // keyHolder returns the execution that has the idempotency key of a start in the same scope, or nil.
 func keyHolder(ctx context.Context, c *pawl.Client, r *apiv1.StartExecutionRequest) (*apiv1.Execution, error) {
 	e, err := newestExecution(ctx, c, r.Name, keyIs(r.Key))
+	if plain, quoted := fsm.UnquoteKey(r.Key); e == nil && err == nil && quoted { // /call stores a key without its quotes
+		e, err = newestExecution(ctx, c, r.Name, keyIs(plain))
+	}
 	if e == nil {
 		return nil, err
 	}
-	if scoped, err := hasScopedKey(ctx, c, e); !scoped {
+	find := &apiv1.FindExecutionRequest{Definition: r.Name, Key: r.Key}
+	switch scoped, err := hasScopedKey(ctx, c, e); {
+	case scoped:
+		find.Scope = keyScope(r.Input)
+	case err != nil || e.Key == r.Key:
 		return e, err
 	}
+	id, err := findExecution(ctx, c, find)
+	if id == "" {
+		return nil, err
+	}
+	res, err := c.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: id})
+	return res.GetExecution(), err
+}
+
+// keyScope returns the scope of an idempotency key from the input of a method or a request.
+func keyScope(input string) string {
 	member := func(name string) string {
-		value, _ := expr.Get([]byte(r.Input), name)
+		value, _ := expr.Get([]byte(input), name)
 		if expr.KindOf(value) == expr.Number {
 			return string(value)
 		}
 		text, _ := expr.Unquote(value)
 		return text
 	}
-	scope := cmp.Or(member(def.EntityKeyField), member("key"), member("id"))
-	found, err := c.Executions().Find(ctx, &apiv1.FindExecutionRequest{Definition: r.Name, Key: r.Key, Scope: scope})
+	return cmp.Or(member(def.EntityKeyField), member("key"), member("id"))
+}
+
+// findExecution returns the id of the execution that a key finds, or "".
+func findExecution(ctx context.Context, c *pawl.Client, find *apiv1.FindExecutionRequest) (string, error) {
+	found, err := c.Executions().Find(ctx, find)
 	if refusal, ok := errors.AsType[*pawl.Error](err); ok && refusal.Code == string(fsm.NotFound) {
-		return nil, nil
-	} else if err != nil {
-		return nil, err
+		return "", nil
 	}
-	res, err := c.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: found.ExecutionId})
-	return res.GetExecution(), err
+	return found.GetExecutionId(), err
 }
 
 // wouldSignalOnce adds the effect of a deduplication key to wouldSignal. No read reveals whether the key is used.
