@@ -162,7 +162,7 @@ func TestDiscardRefusesToGuessWhetherARestartHasRepeatedAPayment(t *testing.T) {
 			f.archiveAndLoad()
 			discard := &command.CompensateExecution{Exec: f.id, DiscardEarlierRounds: true}
 			wantRejected(t, f.do(discard), command.Conflict,
-				fmt.Sprintf("still valid, run `pawl execution compensate %s %s. If it is a duplicate, run `pawl execution compensate %[1]s %[3]s", f.id, c.valid, c.duplicate))
+				fmt.Sprintf("still valid, run `pawl execution compensate %s %s. If it must be undone, run `pawl execution compensate %[1]s %[3]s", f.id, c.valid, c.duplicate))
 			warning, err := view.CompensateWarning(view.Snapshot(f.a), nil, &command.CompensateExecution{Exec: f.id})
 			if err != nil || !strings.Contains(warning, "1 compensation from before a restart") || !strings.Contains(warning, "--dismiss") {
 				t.Errorf("got the warning %q and %v, want one about the restart", warning, err)

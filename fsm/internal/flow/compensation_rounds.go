@@ -160,7 +160,7 @@ func CompensateAdvice(s *state.State, e *state.Execution, older ...string) strin
 	if !s.Since(command.CompensationSelection) {
 		return command.Join(older...)
 	}
-	return command.Join("; first resolve each compensation with `pawl execution compensate ", e.ID.String(), " --run NUMBERS` or `--dismiss NUMBERS` ", ListNumbersAdvice)
+	return command.Join("; resolve each compensation with `pawl execution compensate ", e.ID.String(), " --run NUMBERS` or `--dismiss NUMBERS` ", ListNumbersAdvice)
 }
 
 // EarlierRoundsAdvice returns the text to append to the older form of CompensateAdvice, or "".

@@ -233,5 +233,5 @@ func DoubtRefusal(id string, doubtful, run, discarded []uint32) string {
 	}
 	return command.Join("cannot discard the earlier rounds of execution ", id, ": Pawl cannot know whether a restart or a rerun has repeated the work of ",
 		subject, numbersText(doubtful), ". If that work is still valid, run ", line(run, slices.Concat(discarded, doubtful)),
-		". If it is a duplicate, run ", line(slices.Concat(run, doubtful), discarded))
+		". If it must be undone, run ", line(slices.Concat(run, doubtful), discarded))
 }
