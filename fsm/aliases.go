@@ -1213,6 +1213,9 @@ type RerunExecution = command.RerunExecution
 // RerunResults is [command.RerunResults].
 const RerunResults = command.RerunResults
 
+// RerunsCanRepeatAllLater is [command.RerunsCanRepeatAllLater].
+const RerunsCanRepeatAllLater = command.RerunsCanRepeatAllLater
+
 // ResetCallbacks is [command.ResetCallbacks].
 type ResetCallbacks = command.ResetCallbacks
 
@@ -2539,6 +2542,11 @@ type RemainingCompensation = view.RemainingCompensation
 // RerunWarning is [view.RerunWarning].
 func RerunWarning(v view.View, past view.Past, c *command.RerunExecution) (string, error) {
 	return view.RerunWarning(v, past, c)
+}
+
+// SafestRepair is [view.SafestRepair].
+func SafestRepair(v view.View, past view.Past, id types.ExecID) (string, error) {
+	return view.SafestRepair(v, past, id)
 }
 
 // ScheduleInfo is [view.ScheduleInfo].

@@ -76,11 +76,22 @@ type RerunExecution struct {
 	AsResult bool
 	// DiscardMessages discards the signals and requests of the deleted calls, instead of delivering them again.
 	DiscardMessages bool
-	Build           string // the build to move to; empty keeps the current one
+	// AllLater also repeats the calls of other batch items and branches that a function made after the result of Task.
+	AllLater bool
+	Build    string // the build to move to; empty keeps the current one
 	Confirmation
 }
 
+// RerunsCanRepeatAllLater is the State version from which RerunExecution.AllLater is available.
+const RerunsCanRepeatAllLater = Version19
+
+// FeatureAllLater covers RerunExecution.AllLater.
+var FeatureAllLater = &Feature{RerunsCanRepeatAllLater, "a rerun of all later calls is unavailable until all nodes are upgraded"}
+
 func (c *RerunExecution) feature() *Feature {
+	if c.AllLater {
+		return FeatureAllLater
+	}
 	if c.usesPlan() || c.Build != "" || c.DiscardMessages {
 		return FeatureRepairs
 	}
@@ -109,6 +120,7 @@ func (c *RerunExecution) fields(f *store.Codec) {
 	f.Flag(80, &c.AsResult)
 	c.confirmationFields(f)
 	f.Flag(108, &c.DiscardMessages)
+	f.Flag(109, &c.AllLater)
 	store.Str(f, 170, &c.Build)
 }
 
@@ -122,6 +134,8 @@ func (c *RerunExecution) validate() *Rejection {
 		}
 	} else if len(c.TaskInput) > 0 {
 		return BadField("task_input", "requires a task id")
+	} else if c.AllLater {
+		return BadField("all_later", "requires a task id, because a rerun from the first step repeats all calls anyway")
 	}
 	return FirstRejection(checkExec("execution", c.Exec), checkObject("task_input", c.TaskInput),
 		checkObject("workflow_input", c.WorkflowInput), CheckName("correlation", c.Correlation, false), c.checkDigest(), checkOptionalBuild(c.Build))

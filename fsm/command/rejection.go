@@ -136,3 +136,32 @@ func (r *Rejection) NeedsFunctionWorker() bool {
 
 // ServeAdvice describes the program that can run a function. NeedsFunctionWorker matches it at the end of a message.
 const ServeAdvice = "the program that declares it and calls serve() (Serve in Go)"
+
+// The state machine cannot try other repairs while it rejects one. Its rejection therefore ends with a referral to
+// `pawl execution why`, which the API replaces with the result of dry runs.
+
+// RepairAdviceIsChecked is the State version from which rejections have referrals, and plans have warnings.
+const RepairAdviceIsChecked = Version19
+
+const (
+	referralPrefix = "; `pawl execution why "
+	referralSuffix = "` names the safest repair"
+)
+
+// RepairReferral returns the end of a message that refers to the safest repair of an execution.
+func RepairReferral(id types.ExecID) string { return Join(referralPrefix, id.String(), referralSuffix) }
+
+// CutRepairReferral returns the message without its RepairReferral, and the execution that the referral names. It
+// reports whether r, which may be nil, ends with a referral.
+func (r *Rejection) CutRepairReferral() (problem string, id types.ExecID, found bool) {
+	if r == nil {
+		return "", id, false
+	}
+	rest, found := strings.CutSuffix(r.Message, referralSuffix)
+	at := strings.LastIndex(rest, referralPrefix)
+	if !found || at < 0 {
+		return r.Message, id, false
+	}
+	task, err := types.ParseID(rest[at+len(referralPrefix):])
+	return rest[:at], task.Exec, err == nil
+}

@@ -299,8 +299,8 @@ func TestOnlyRestartFollowsACompensation(t *testing.T) {
 		wantRejected(t, g.do(b), command.Conflict, "is compensating")
 	}
 	g.wantUndone("a")
-	wantRejected(t, g.do(&command.RetryExecution{Exec: g.id}), command.Conflict, "restart it")
-	wantRejected(t, g.do(&command.RerunExecution{Exec: g.id, Task: types.TaskID{Exec: g.id, Serial: 2}}), command.Conflict, "restart it")
+	wantRejected(t, g.do(&command.RetryExecution{Exec: g.id}), command.Conflict, command.RepairReferral(g.id))
+	wantRejected(t, g.do(&command.RerunExecution{Exec: g.id, Task: types.TaskID{Exec: g.id, Serial: 2}}), command.Conflict, command.RepairReferral(g.id))
 	g.must(&command.RestartExecution{Exec: g.id})
 	g.succeed("a", "bad", "c")
 	g.wantStatus(types.Completed, "")
@@ -547,7 +547,7 @@ func TestCompensationsSurviveTheArchive(t *testing.T) {
 	if described(view.Snapshot(g.a), g.id) != before {
 		t.Error("the archived execution differs")
 	}
-	wantRejected(t, g.do(&command.RetryExecution{Exec: g.id}), command.Conflict, "restart it")
+	wantRejected(t, g.do(&command.RetryExecution{Exec: g.id}), command.Conflict, command.RepairReferral(g.id))
 }
 
 func TestCompensationWithTooLargeAnInputFailsAlone(t *testing.T) {

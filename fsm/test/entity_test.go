@@ -198,7 +198,7 @@ func TestEntityRepairsTakeTheLockOrAreRefused(t *testing.T) {
 	wantRejected(t, w.do(&command.UpgradeExecution{Exec: f.id, Input: entityInput("b")}), command.Malformed, "another entity")
 	f.then(command.ThenFail)
 	for _, b := range []command.Body{&command.RetryExecution{Exec: f.id}, &command.RerunExecution{Exec: f.id}, &command.RerunExecution{Exec: f.id, Task: f.lease.Task}} {
-		wantRejected(t, w.do(b), command.Conflict, "call the method again")
+		wantRejected(t, w.do(b), command.Conflict, "the state may have changed")
 	}
 	other := w.hold("a")
 	w.must(&command.RestartExecution{Exec: f.id})

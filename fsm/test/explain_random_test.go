@@ -117,7 +117,7 @@ func (p *prober) wrong(r explain.Reason, what string) {
 
 // check holds a reason to what State says, and now and then to what a copy does.
 func (p *prober) check(r explain.Reason) {
-	if r.Text == "" || len(r.Text) > command.MaxReason || len(r.Of) > explain.MaxNamed || len(r.Names) > explain.MaxNamed {
+	if r.Text == "" || len(r.Text) > explain.MaxText || len(r.Of) > explain.MaxNamed || len(r.Names) > explain.MaxNamed {
 		p.wrong(r, "is not bounded")
 	}
 	if r.Until != 0 && r.Until <= p.now {

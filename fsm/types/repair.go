@@ -21,6 +21,8 @@ type RepairPlan struct {
 	Digest  string
 	Summary string
 	Notes   []string // the parts of Summary that Groups does not express
+	// Warnings has the Notes that describe a risk. They do not set NeedsConfirmation.
+	Warnings []string
 	// Groups starts with those that need confirmation. Incomplete means that they do not cover all calls.
 	Groups     []RepairGroup
 	Incomplete bool
@@ -61,9 +63,9 @@ const (
 // plannedOverhead is the approximate size of a group or a call in a response, without its names.
 const plannedOverhead = 44
 
-// Warning returns the summary if the plan needs confirmation, and otherwise "". p may be nil.
+// Warning returns the summary if the plan needs confirmation or has Warnings, and otherwise "". p may be nil.
 func (p *RepairPlan) Warning() string {
-	if p == nil || !p.NeedsConfirmation {
+	if p == nil || !p.NeedsConfirmation && len(p.Warnings) == 0 {
 		return ""
 	}
 	return p.Summary

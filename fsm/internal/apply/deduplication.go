@@ -165,6 +165,7 @@ func (x *RepairReceipt) Fields(f *store.Codec) {
 	f.Flag(3, &x.plan.NeedsConfirmation)
 	command.TaskIDField(f, 4, &x.from)
 	store.Str(f, 5, &x.ref)
+	store.Each(f, 6, &x.plan.Warnings, store.Str)
 }
 
 // repeatedRepair returns the stored plan if b repeats the repair that a has answered, and otherwise nil.

@@ -108,6 +108,10 @@ func buildFlagAdvice(s *state.State, c *state.Change, e *state.Execution, app st
 	a, exists := s.Applications.Get(app)
 	retry, isRetry := c.Body.(*command.RetryExecution)
 	compensate, isCompensate := c.Body.(*command.CompensateExecution)
+	caveat := ""
+	if c.Op != state.OpCompensate {
+		caveat = UncheckedMoveCaveat(s, e)
+	}
 	switch {
 	case !exists, c.Op == state.OpReviveParent:
 		return ""
@@ -116,9 +120,9 @@ func buildFlagAdvice(s *state.State, c *state.Change, e *state.Execution, app st
 	case isCompensate && (compensate.Selects() || compensate.DiscardEarlierRounds && s.Since(command.CompensationSelection)):
 		// Without its flags, the command would run all compensations.
 	case c.Op == state.OpCompensate, isRetry && !retry.ResumeSubworkflows && !retry.SelectsCalls():
-		return command.Join(", or run `pawl execution ", c.Op.String(), " ", c.ID.String(), " --build ", a.Current, "`")
+		return command.Join(", or run `pawl execution ", c.Op.String(), " ", c.ID.String(), " --build ", a.Current, "`", caveat)
 	}
-	return command.Join(", or repeat the command with `--build ", a.Current, "`")
+	return command.Join(", or repeat the command with `--build ", a.Current, "`", caveat)
 }
 
 // LeavesDeleted reports whether a change moves e away from a deleted build.
@@ -133,7 +137,7 @@ func UnservedWarnings(s *state.State, e *state.Execution, target string) (warnin
 		case !registered && !command.IsNoBuild(name), b.Waker.Sink != "", ApplicationOf(name) == ApplicationOf(target):
 		case !IsPromoted(s, name):
 			warnings = append(warnings, command.Join("execution ", e.ID.String(), " stays on build ", name, ", which is not promoted; ",
-				"if that build has no workers, start them or move the execution with `pawl execution upgrade --build`"))
+				"if that build has no workers, start them or move the execution with `pawl execution upgrade --build`", UncheckedMoveCaveat(s, e)))
 		case e.Function != nil:
 			if q, known := s.FindQueue(QueueName(name, "", s.PlanOf(e).Nodes[0].Queue())); known && q.Leased == 0 && !s.RecentlyPolled(q) {
 				warnings = append(warnings, command.Join("no worker of build ", name, " has polled recently; the execution waits until one does"))

@@ -44,10 +44,11 @@ type Plan struct {
 	// Unsafe means that every caller must confirm the plan.
 	Unsafe bool
 
-	groups []types.RepairGroup
-	index  map[groupKey]int
-	notes  []string
-	sum    [sha256.Size]byte
+	groups   []types.RepairGroup
+	index    map[groupKey]int
+	notes    []string
+	warnings []string
+	sum      [sha256.Size]byte
 }
 
 type groupKey struct {
@@ -93,6 +94,9 @@ func (p *Plan) Note(text string) {
 	}
 }
 
+// Warn adds a risk to the summary, before the notes. The caller must limit their number.
+func (p *Plan) Warn(text string) { p.warnings = append(p.warnings, text) }
+
 // Finish returns the plan of an operation, such as "retry". p must not be used afterwards.
 func (p *Plan) Finish(operation string, id types.ExecID) *types.RepairPlan {
 	slices.SortStableFunc(p.groups, func(a, b types.RepairGroup) int {
@@ -100,9 +104,10 @@ func (p *Plan) Finish(operation string, id types.ExecID) *types.RepairPlan {
 			cmp.Compare(bit(a.Action == types.RepairKeep), bit(b.Action == types.RepairKeep)), cmp.Compare(bit(b.Strict), bit(a.Strict)))
 	})
 	confirm := p.Unsafe || p.Incomplete || len(p.groups) > 0 && p.groups[0].NeedsConfirmation
+	p.notes = slices.Concat(p.warnings, p.notes)
 	p.Hash(operation, id.Hi, id.Lo, bit(p.Incomplete))
 	return &types.RepairPlan{
-		Exec: id, Digest: hex.EncodeToString(p.sum[:digestBytes]), Summary: p.summary(operation), Notes: p.notes,
+		Exec: id, Digest: hex.EncodeToString(p.sum[:digestBytes]), Summary: p.summary(operation), Notes: p.notes, Warnings: p.warnings,
 		Groups: slices.Clone(p.groups[:min(len(p.groups), maxGroups)]), Incomplete: p.Incomplete || len(p.groups) > maxGroups,
 		NeedsConfirmation: confirm, Enforced: p.Unsafe || confirm && p.Strict,
 	}
@@ -131,28 +136,49 @@ func (p *Plan) summary(operation string) string {
 
 // names lists the names that have an action, with their counts.
 func (p *Plan) names(action types.RepairAction) string {
-	var names []string
-	counts, size, others := map[string]int{}, 0, 0
+	var names Names
 	for _, g := range p.groups {
-		switch {
-		case g.Action != action:
-		case counts[g.Name] > 0:
-			counts[g.Name] += int(g.Count)
-		case size > 0 && size+len(g.Name) > maxClauseBytes:
-			others += int(g.Count)
-		default:
-			names, counts[g.Name], size = append(names, g.Name), int(g.Count), size+len(g.Name)+len(`"" (10), `)
+		if g.Action == action {
+			names.Add(g.Name, int(g.Count))
 		}
 	}
-	for i, name := range names {
-		if names[i] = `"` + strings.ToValidUTF8(name[:min(len(name), maxClauseBytes)], "") + `"`; counts[name] > 1 {
-			names[i] += " (" + strconv.Itoa(counts[name]) + ")"
+	return names.String()
+}
+
+// Names counts calls by their name, for a list of limited length. The zero value is empty.
+type Names struct {
+	names        []string
+	counts       map[string]int
+	size, others int
+}
+
+// Add counts n calls, where n is positive.
+func (x *Names) Add(name string, n int) {
+	switch {
+	case x.counts[name] > 0:
+		x.counts[name] += n
+	case x.size > 0 && x.size+len(name) > maxClauseBytes:
+		x.others += n
+	default:
+		if x.counts == nil {
+			x.counts = map[string]int{}
+		}
+		x.names, x.counts[name], x.size = append(x.names, name), n, x.size+len(name)+len(`"" (10), `)
+	}
+}
+
+// String returns the quoted names with their counts, or "".
+func (x *Names) String() string {
+	list := make([]string, len(x.names))
+	for i, name := range x.names {
+		if list[i] = `"` + strings.ToValidUTF8(name[:min(len(name), maxClauseBytes)], "") + `"`; x.counts[name] > 1 {
+			list[i] += " (" + strconv.Itoa(x.counts[name]) + ")"
 		}
 	}
-	if others > 0 {
-		return strings.Join(names, ", ") + " and " + strconv.Itoa(others) + " more"
+	if x.others > 0 {
+		return strings.Join(list, ", ") + " and " + strconv.Itoa(x.others) + " more"
 	}
-	return strings.Join(names, ", ")
+	return strings.Join(list, ", ")
 }
 
 func bit(b bool) uint64 {

@@ -10,6 +10,8 @@ import (
 const (
 	// MaxNamed bounds the tasks, executions and steps that a reason names.
 	MaxNamed = 10
+	// MaxText limits the text of a reason that advises a repair. Other texts have at most command.MaxReason bytes.
+	MaxText = 3 * command.MaxReason
 	// MaxReasons bounds the reasons of one explanation.
 	MaxReasons = 1000
 	// MaxSteps bounds the records and rows that one explanation looks at.
@@ -36,7 +38,11 @@ func (x *Explainer) add(r Reason) {
 		return
 	}
 	r.Task, r.Ref, r.Depth = x.at, x.ref, x.depth
-	r.Text = command.Truncate(r.Text)
+	limit := command.MaxReason
+	if r.Kind == WhyStalled || r.Kind == WhyNoWorker || r.Kind == WhyBehind {
+		limit = MaxText
+	}
+	r.Text = command.TruncateTo(r.Text, limit)
 	x.Reasons = append(x.Reasons, r)
 }
 

@@ -172,7 +172,7 @@ func (x *Explainer) stalled(e *state.Execution, t *state.Task) (inBackoff bool) 
 	if t.Place == state.PlaceDelayed && t.Ready-t.Scheduled >= state.MinStallBackoff && !e.Stopping() {
 		r.Until, r.Text = t.Ready, command.Join(r.Text, ", and is tried again", x.in(t.Ready))
 	}
-	r.Text = command.Join(r.Text, ". ", stallAdvice(e), t.Reason)
+	r.Text = command.Join(r.Text, ". ", x.stallAdvice(e, t), t.Reason)
 	if q, ok := x.S.Queues.Get(t.Queue); ok {
 		r.Queue = q.Name
 	}
@@ -186,7 +186,7 @@ func (x *Explainer) stalled(e *state.Execution, t *state.Task) (inBackoff bool) 
 // parkedCall explains a parked call. It is the only stall with Reason.Names, which has the call's reference name.
 func (x *Explainer) parkedCall(e *state.Execution, t *state.Task) {
 	if x.S.ParkedClassOf(t) != state.ParkedFailure {
-		x.add(Reason{Kind: WhyStalled, Names: []string{t.Ref}, Text: command.Join("The function is stalled at a parked call. ", t.Reason)})
+		x.add(Reason{Kind: WhyStalled, Names: []string{t.Ref}, Text: command.Join("The function is stalled at a parked call. ", x.terminationCaveat(e, t), t.Reason)})
 		return
 	}
 	selection := command.Join(" --execution ", e.ID.String(), " --call ", command.Quote(t.Ref))
@@ -197,12 +197,4 @@ func (x *Explainer) parkedCall(e *state.Execution, t *state.Task) {
 	}
 	x.add(Reason{Kind: WhyStalled, Count: int(t.Retry), Names: []string{t.Ref},
 		Text: command.Join("The function is stalled at ", command.Quote(t.Ref), ", which is parked. ", advice, " Last error: ", t.Reason)})
-}
-
-// stallAdvice introduces the error of a stalled function with its remedy.
-func stallAdvice(e *state.Execution) string {
-	if e.Build() == "" {
-		return "Deploy code that fixes this: "
-	}
-	return command.Join("The execution is pinned to build ", command.Quote(e.Build()), ". Run `pawl execution upgrade ", e.ID.String(), " --build BUILD` with a build that fixes this: ")
 }

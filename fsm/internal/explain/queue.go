@@ -142,9 +142,11 @@ func (x *Explainer) buildAdvice(q *state.Queue, t *state.Task) string {
 		}
 		return command.Join(" The execution waits because ", build.NotPromotedReason(s, p, version, build.ApplicationOf(q.Build)), ", or choose a build with `pawl execution upgrade --build`.")
 	case q.Build != "":
-		return command.Join(" Only build ", command.Quote(q.Build), " may run the task. Start a worker with PAWL_BUILD=", q.Build, ", or move the execution with `pawl execution upgrade --build`.")
+		return command.Join(" Only build ", command.Quote(q.Build), " may run the task. Start a worker with PAWL_BUILD=", q.Build, ", or move the execution with `pawl execution upgrade --build`",
+			build.UncheckedMoveCaveat(s, e), ".")
 	case s.HasBuilds() && command.IsNoBuild(build.OfTask(s, e, t, s.NodeOf(e, t.Node))):
-		return " Only workers without a build may run the task. Start one without PAWL_BUILD, or move the execution with `pawl execution upgrade --build`."
+		return command.Join(" Only workers without a build may run the task. Start one without PAWL_BUILD, or move the execution with `pawl execution upgrade --build`",
+			build.UncheckedMoveCaveat(s, e), ".")
 	}
 	return ""
 }

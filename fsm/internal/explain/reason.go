@@ -9,7 +9,7 @@ import (
 // Fields that do not go with its kind are zero.
 type Reason struct {
 	Kind string // one of the Why words
-	Text string // the same for people, at most MaxReason bytes
+	Text string // the same for people, at most MaxText bytes
 	// Task is the task that it is said of, or with serial 0 an execution as a whole; Ref
 	// is the reference name of that task, with the suffix of its iteration.
 	Task types.TaskID

@@ -18,7 +18,7 @@ const maxTracedCompensations = 10
 func RefusedByCompensation(s *state.State, e *state.Execution, operation string) *command.Rejection {
 	switch {
 	case e.Compensating():
-		return command.Reject(command.Conflict, "cannot ", operation, ": execution ", e.ID.String(), " is compensating; wait until it ends, or terminate it")
+		return command.Reject(command.Conflict, "cannot ", operation, ": execution ", e.ID.String(), " is compensating; wait until it ends", Advice(s, "", ", or terminate it"))
 	case e.Compensated():
 		return undoneRejection(s, e, operation)
 	}
@@ -51,7 +51,7 @@ func undoneRejection(s *state.State, e *state.Execution, operation string) *comm
 		round = " of its last round"
 	}
 	return command.Reject(command.Conflict, "cannot ", operation, ": the compensations of execution ", e.ID.String(),
-		" have undone its steps; restart it to run it again from the beginning", round)
+		" have undone its steps", SafestRepair(s, e, command.Join("; restart it to run it again from the beginning", round)))
 }
 
 // undoTasks returns the last attempts of the compensations among the newest tasks of an execution, newest first.

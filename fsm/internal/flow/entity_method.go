@@ -40,8 +40,8 @@ func RefuseMethodRepair(s *state.State, e *state.Execution, operation string) *c
 	if !s.IsMethod(e) {
 		return nil
 	}
-	return command.Reject(command.Conflict, "cannot ", operation, " execution ", e.ID.String(), ": it is a call of an entity's method, and the state may have changed since; ",
-		"call the method again, or use `pawl execution restart`")
+	return command.Reject(command.Conflict, "cannot ", operation, " execution ", e.ID.String(), ": it is a call of an entity's method, and the state may have changed since",
+		SafestRepair(s, e, "; call the method again, or use `pawl execution restart`"))
 }
 
 // RefuseUnregisteredMethod rejects a method that no worker has registered, such as an inline definition.

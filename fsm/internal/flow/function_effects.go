@@ -178,7 +178,7 @@ func RefuseUndoneFunction(s *state.State, e *state.Execution, byParent bool) *co
 	}
 	refuse := func(why ...string) *command.Rejection {
 		return command.Reject(command.Conflict, "cannot retry execution ", e.ID.String(), ": ", command.Join(why...),
-			", so earlier steps may have been undone; rerun it from the first call that must run again, or restart it", warning)
+			", so earlier steps may have been undone", SafestRepair(s, e, command.Join("; rerun it from the first call that must run again, or restart it", warning)))
 	}
 	switch planned := s.Since(command.Repairs) && e.Function.Protocol2; {
 	case !e.Function.Interrupted, planned && byParent:

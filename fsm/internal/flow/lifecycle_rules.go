@@ -120,3 +120,17 @@ func ReplacePlan(s *state.State, c *state.Change) {
 		c.Run.P = p.Compiled
 	}
 }
+
+// Advice returns the text for the State version. The rejections of a bulk operation are stored, so old logs need the
+// earlier advice.
+func Advice(s *state.State, current, earlier string) string {
+	if s.Since(command.RepairAdviceIsChecked) {
+		return current
+	}
+	return earlier
+}
+
+// SafestRepair returns the end of a rejection that refers to the safest repair of e; see command.RepairReferral.
+func SafestRepair(s *state.State, e *state.Execution, earlier string) string {
+	return Advice(s, command.RepairReferral(e.ID), earlier)
+}

@@ -112,6 +112,11 @@ func callAgain(s *state.State, r *state.Run) {
 
 const suppliedResultReason = "an operator supplied this result; the attempt did not run"
 
+// HasSuppliedResult reports whether an operator has completed the attempt t, in a rerun or while it was parked.
+func HasSuppliedResult(t *state.Task) bool {
+	return t.Status == types.TaskStatusCompleted && t.Reason == suppliedResultReason
+}
+
 // supplyResult adds the completed attempt of a rerun with a result.
 func supplyResult(s *state.State, r *state.Run) {
 	v := r.E.Revival

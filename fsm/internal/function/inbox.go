@@ -26,7 +26,7 @@ func PushMessage(s *state.State, c *command.PushMessage) (command.Result, *comma
 		return command.Result{}, rej
 	}
 	if e.Status.Terminal() {
-		return command.Result{}, command.Reject(command.Conflict, "execution ", e.ID.String(), " is ", e.Status.String(), " and does not accept messages; retry or restart it first").
+		return command.Result{}, command.Reject(command.Conflict, "execution ", e.ID.String(), " is ", e.Status.String(), " and does not accept messages; only a running execution does").
 			InConductor("Workflow ", e.ID.String(), " has ended and takes no message.")
 	}
 	if e.Function != nil {

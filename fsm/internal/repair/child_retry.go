@@ -116,16 +116,16 @@ func HasUnstartedRetry(s *state.State, e *state.Execution, t *state.Task) bool {
 // RefuseBulkRetry skips a child whose failure was handled, because a search for failed executions finds it too.
 func RefuseBulkRetry(s *state.State, id types.ExecID) *command.Rejection {
 	if e, rej := flow.IdleExecution(s, id); rej == nil && e.Status.Terminal() && e.Status != types.Completed {
-		if why := unusedResult(s, e); why != "" {
+		if why := UnusedResult(s, e); why != "" {
 			return command.Reject(command.Conflict, why, "; if that is safe, run `pawl execution retry ", e.ID.String(), "`")
 		}
 	}
 	return nil
 }
 
-// unusedResult explains why no retry of a function above e would use a new result of e, or returns "". That function may
+// UnusedResult explains why no retry of a function above e would use a new result of e, or returns "". That function may
 // have done the work in another way, for example with a second payment provider.
-func unusedResult(s *state.State, e *state.Execution) string {
+func UnusedResult(s *state.State, e *state.Execution) string {
 	for c, p := e, s.ParentOf(e); p != nil && s.Since(state.RetriesResumeChildren); c, p = p, s.ParentOf(p) {
 		t, ok := s.FindTask(c.Parent)
 		if ok && t.ParkingRole() == state.HeldAttempt && t.Status != types.TaskStatusCompleted {

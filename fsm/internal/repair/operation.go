@@ -13,6 +13,9 @@ func ApplyCommand(s *state.State, b command.Body) (command.Result, *command.Reje
 	if c, ok := b.(command.FeatureSelector); ok && command.SelectedFeature(c) == command.FeatureRepairs && !s.Since(command.Repairs) {
 		return command.Result{}, command.FeatureRepairs.Unavailable()
 	}
+	if c, ok := b.(*command.RerunExecution); ok && c.AllLater && !s.Since(command.RerunsCanRepeatAllLater) {
+		return command.Result{}, command.FeatureAllLater.Unavailable()
+	}
 	res, rej := s.ApplyChange(CommandChange(b))
 	return res, command.FirstRejection(rej, CheckConfirmation(s, b, res.Plan))
 }
@@ -31,11 +34,7 @@ func again(s *state.State, id types.ExecID, verb string) (*state.Execution, *com
 		return nil, rej
 	}
 	if !e.Status.Terminal() {
-		advice := ""
-		if verb == "rerun" && e.Function != nil && s.Since(command.RerunResults) {
-			advice = "; `pawl execution terminate` ends it without running its compensations"
-		}
-		return nil, command.Reject(command.Conflict, "cannot ", verb, " execution ", e.ID.String(), ": it is still ", e.Status.String(), advice).
+		return nil, command.Reject(command.Conflict, "cannot ", verb, " execution ", e.ID.String(), ": it is still ", e.Status.String(), runningAdvice(s, e, verb)).
 			InConductor("Workflow: ", flow.ConductorName(s, e), ".", e.Status.String(), " is not in terminal state, unable to ", verb, ".")
 	}
 	if rej := command.FirstRejection(flow.RefuseReadRequest(e, verb), function.RefuseStaged(e, verb)); rej != nil {

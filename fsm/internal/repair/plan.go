@@ -36,6 +36,9 @@ type Planner struct {
 	mayApprove bool
 	approved   []types.ExecID
 	resumed    state.BuildChange
+	// lost and keptLater are the subjects of warnings. keptLater counts the calls that AllLater would repeat.
+	lost      lostMessages
+	keptLater int
 }
 
 // ComputePlan computes the plan, and records its decisions for the revivals that follow. ApplyCommand checks the
@@ -51,7 +54,9 @@ func ComputePlan(s *state.State, c *state.Change) *command.Rejection {
 	p.hashRequest(c)
 	p.operation(c)
 	rej := p.checkResumedBuilds(c)
-	c.Result.Plan, c.Move = p.Finish(c.Op.String(), c.ID), p.resumed
+	c.Move = p.resumed
+	p.addWarnings(c)
+	c.Result.Plan = p.Finish(c.Op.String(), c.ID)
 	s.Scratch.PlanRows += state.MaxPlanRows - p.Left
 	if rej != nil {
 		return rej
@@ -104,6 +109,9 @@ func (p *Planner) operation(c *state.Change) {
 	if c.From != nil {
 		e = s.ExecOf(c.From)
 		p.resumed.Relatives = append(p.resumed.Relatives, e.ID)
+	}
+	if c.Op == state.OpRerun && (rerunCommand(c).DiscardMessages || c.From != nil && e.IsCall(c.From)) {
+		p.lost.decided = e.ID
 	}
 	if build.IsDrain(c) {
 		p.hashProgress(e)
@@ -284,8 +292,12 @@ func (p *Planner) rerunFunction(e *state.Execution, c *state.Change) {
 	if note != "" {
 		p.Note(note)
 	}
+	ambiguous := mayMeanAllLater(s, e, s.CallOf(c.From), rerunCommand(c))
 	p.eachTask(e, func(t *state.Task) {
 		f := s.CallOf(t)
+		if ambiguous && f.ID.Serial > x.ID && f.Call.After >= x.Entry && !x.Deletes(f) && IsEffect(s, e, t) && t.Status.Successful() {
+			p.keptLater++
+		}
 		replaced := f.ID.Serial == x.ID && len(c.TaskInput) > 0
 		if f.ID.Serial == x.ID && f.Call.Dropped {
 			p.Note("the call has lost a race, and loses it again if the winner is kept (rerun from the call before the race instead, with its old result as `--result`)")
@@ -384,6 +396,7 @@ func (p *Planner) discardKeptSignals(e *state.Execution, prefix string) {
 	for _, m := range function.MessagesOf(p.S, e) {
 		if m.List == state.InboxSignals && strings.HasPrefix(m.Name, prefix) {
 			p.Add(types.RepairDiscard, effects.Subject{PlannedCall: types.PlannedCall{Ref: m.Name}, Name: m.Name, Definition: p.S.PlanOf(e).Name}, false)
+			p.lost.add(e, &p.lost.signals)
 		}
 	}
 }

@@ -57,6 +57,7 @@ func confirmationAdvice(b command.Body, plan *types.RepairPlan) string {
 		add(!c.Task.IsZero(), "--from", c.Task.String())
 		add(c.Correlation != "", "--correlation", state.ShellWord(c.Correlation))
 		add(c.DiscardMessages, "--discard-messages")
+		add(c.AllLater, "--all-later")
 	case *command.RestartExecution:
 		add(c.Latest, "--latest")
 	case *command.UpgradeExecution:

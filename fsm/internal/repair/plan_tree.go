@@ -110,6 +110,7 @@ func (p *Planner) replaceChild(e *state.Execution, t *state.Task) {
 		risk += " (to repeat only the last round, restart that execution, and then retry its parent)"
 	}
 	p.repeatEarlierRounds(c, risk)
+	p.loseInbox(c)
 	p.RepeatAll(c)
 }
 
@@ -163,6 +164,7 @@ func (p *Planner) repeat(e *state.Execution, t *state.Task, undone map[string]bo
 	s := p.S
 	if receivedMessage(s, e, t) {
 		p.add(types.RepairDiscard, e, t, false)
+		p.loseMessage(e, t)
 	}
 	if !IsEffect(s, e, t) || s.IsUndoTask(e, t) {
 		return
@@ -184,7 +186,7 @@ func (p *Planner) repeat(e *state.Execution, t *state.Task, undone map[string]bo
 // the failure of e.
 func (p *Planner) ancestors(e *state.Execution, completedToo bool) {
 	s := p.S
-	if why := unusedResult(s, e); why != "" && e.Status != types.Completed {
+	if why := UnusedResult(s, e); why != "" && e.Status != types.Completed {
 		parent := s.PlanOf(s.ParentOf(e)).Name
 		p.Add(types.RepairAfterFailure, effects.Subject{PlannedCall: types.PlannedCall{Ref: parent, Task: e.Parent}, Name: parent, Definition: parent}, true)
 		p.Note(why)

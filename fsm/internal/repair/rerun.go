@@ -27,9 +27,9 @@ func FindRerunTask(s *state.State, c *state.Change) (rej *command.Rejection) {
 	return rej
 }
 
-// CheckRerunResult rejects a supplied result that cannot complete the selected call.
+// CheckRerunResult rejects a supplied result that cannot complete the selected call, and a meaningless AllLater.
 func CheckRerunResult(s *state.State, c *state.Change) *command.Rejection {
-	return refuseResult(s, rerunCommand(c), c.From)
+	return command.FirstRejection(refuseResult(s, rerunCommand(c), c.From), refuseAllLater(s, rerunCommand(c), c.From))
 }
 
 // RerunFailedCompensation handles a rerun from a compensation task, and sets c.Done. Such a rerun runs only the failed

@@ -25,10 +25,9 @@ func SelectRerun(s *state.State, e *state.Execution, t *state.Task, c *command.R
 	x.DiscardsMessages = c.DiscardMessages
 	f := s.CallOf(t)
 	x.MarksBranches = f.Call.Branch.Known && s.Since(rerunsKeepIndependentCalls)
-	if x.MarksBranches && f.Call.Kind != def.CallCallback { // Any branch may have sent the URL of a callback.
+	if x.MarksBranches && f.Call.Kind != def.CallCallback && !c.AllLater { // Any branch may have sent the URL of a callback.
 		r := x.Facts().Select(flow.HistoryOf(s, e), f.Facts(), unhandledFailures(s, e), c.DiscardMessages || e.UsedModel())
-		// Released programs rerun a successful call, without a correction, in order to repeat everything after it.
-		repeats := !e.Function.Strict && len(c.TaskInput) == 0 && s.NewestAttempt(e, f).Status.Successful()
+		repeats := mayMeanAllLater(s, e, f, c)
 		switch {
 		case r.Compensated, repeats && (e.Status == types.Completed || r.MayHaveUndone || e.StartedFailureWorkflow()):
 		case r.MayHaveUndone:
@@ -46,6 +45,26 @@ func SelectRerun(s *state.State, e *state.Execution, t *state.Task, c *command.R
 	}
 	x.Response = firstResponse(s, e, x)
 	return x, note
+}
+
+// mayMeanAllLater reports whether a rerun starts at a successful call of a function that is not strict, and has no
+// correction. Released programs send such a rerun in order to repeat everything after the call.
+func mayMeanAllLater(s *state.State, e *state.Execution, f *state.Fragment, c *command.RerunExecution) bool {
+	return !e.Function.Strict && len(c.TaskInput) == 0 && s.NewestAttempt(e, f).Status.Successful()
+}
+
+// refuseAllLater rejects AllLater unless the rerun starts at the call t of a function. t is nil only without AllLater.
+func refuseAllLater(s *state.State, c *command.RerunExecution, t *state.Task) *command.Rejection {
+	if !c.AllLater {
+		return nil
+	}
+	switch e := s.ExecOf(t); {
+	case e.Function == nil:
+		return command.BadField("all_later", "applies only to functions; the rerun of a JSON workflow repeats the steps that follow the task in its definition")
+	case !e.IsCall(t) || s.IsUndoTask(e, t):
+		return command.BadField("all_later", "is not allowed for task ", t.ID.String(), "; choose a step, a child or a wait that is not a compensation")
+	}
+	return nil
 }
 
 // newCallRerun returns the rerun from the call of t, without the decisions of SelectRerun.

@@ -90,23 +90,25 @@ func prepareFunctionRerun(s *state.State, e *state.Execution, t *state.Task, wit
 
 // undoneWorkKept names a call that the rerun would keep although a compensation may have undone it, or returns "".
 func undoneWorkKept(s *state.State, e *state.Execution, x *state.CallRerun, compensations []*state.Task) string {
-	const advice = "restart it to run it again from the beginning"
+	advice := func(alternative string) string {
+		return flow.SafestRepair(s, e, command.Join("; ", alternative, "restart it to run it again from the beginning"))
+	}
 	p := effectsOfRerun(s, e, x)
 	if p.KeepsUnregistered == effects.Unknown {
-		return command.Join("the compensations of the execution have undone its steps; ", advice)
+		return command.Join("the compensations of the execution have undone its steps", advice(""))
 	}
 	for _, t := range compensations {
 		if t.Node.Fragment < x.ID {
-			return command.Join("it follows the compensation ", command.Quote(t.Ref), "; rerun the execution from an earlier call, or ", advice)
+			return command.Join("it follows the compensation ", command.Quote(t.Ref), advice("rerun the execution from an earlier call, or "))
 		}
 		undoes := s.CallOf(t).Call.Undoes
 		source := compensationSource(s, e, undoes)
 		switch keeps, effect := x.Facts().KeepsUndone(p, source); {
 		case effect != 0:
-			return command.Join("the compensation ", command.Quote(t.Ref), " may have undone ", command.Quote(s.NewestAttemptOf(e, effect).Ref), ", which the rerun would not repeat; ",
-				"rerun the execution from a call that precedes all undone work, or ", advice)
+			return command.Join("the compensation ", command.Quote(t.Ref), " may have undone ", command.Quote(s.NewestAttemptOf(e, effect).Ref), ", which the rerun would not repeat",
+				advice("rerun the execution from a call that precedes all undone work, or "))
 		case keeps.Possible(), source.ID == 0 && undoes != 0 && flow.InEarlierRound(s, e, undoes):
-			return command.Join("the compensation ", command.Quote(t.Ref), " has run, and the rerun would not register it again; ", advice)
+			return command.Join("the compensation ", command.Quote(t.Ref), " has run, and the rerun would not register it again", advice(""))
 		}
 	}
 	return ""

@@ -32,12 +32,13 @@ func CheckRetriable(s *state.State, c *state.Change) *command.Rejection {
 	case e.Status == types.Completed && e.LastRetried != 0 && s.Since(command.Repairs): // The retry of its parent or child may have resumed it.
 		return command.Reject(command.NothingToRetry, "execution ", e.ID.String(), " was already repaired and has completed; no further action is needed").InConductor(noRetryableTasks)
 	case s.HasNoTasks(e):
-		return command.Reject(command.Conflict, "cannot retry execution ", e.ID.String(), ": it ended before its first task; restart it instead").
+		return command.Reject(command.Conflict, "cannot retry execution ", e.ID.String(), ": it ended before its first task", flow.SafestRepair(s, e, "; restart it instead")).
 			InConductor("Workflow has not started yet")
 	}
 	left := state.MaxRetryScan
 	if !retriable(s, e, &left) {
-		return command.Reject(command.NothingToRetry, "execution ", e.ID.String(), " has no failed or canceled task to retry; restart it to run it again from the beginning").
+		return command.Reject(command.NothingToRetry, "execution ", e.ID.String(), " has no failed or canceled task to retry",
+			flow.SafestRepair(s, e, "; restart it to run it again from the beginning")).
 			InConductor(noRetryableTasks)
 	}
 	return nil

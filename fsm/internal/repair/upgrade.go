@@ -60,7 +60,8 @@ func UpgradeBuildOnly(s *state.State, c *state.Change) *command.Rejection {
 func CheckUpgradable(s *state.State, c *state.Change) *command.Rejection {
 	switch e := c.E; {
 	case e.Status.Terminal():
-		return command.Reject(command.Conflict, "execution ", e.ID.String(), " has ended and cannot be upgraded; restart it with the latest definition instead").
+		return command.Reject(command.Conflict, "execution ", e.ID.String(), " has ended and cannot be upgraded; ", flow.Advice(s,
+			"a retry keeps its completed steps, but a restart with the latest definition repeats them with new idempotency keys", "restart it with the latest definition instead")).
 			InVersion7("The workflow ", flow.ConductorName(s, e), " has ended: restart it with the latest definition instead")
 	case e.Compensating():
 		return flow.RefusedByCompensation(s, e, "upgrade")
@@ -198,7 +199,7 @@ func refuseFunctionUpgrade(s *state.State, e *state.Execution, d *state.Definiti
 		return nil
 	}
 	return command.Reject(command.Conflict, "cannot upgrade execution ", e.ID.String(), " to version ", command.Itoa(int64(d.Version)),
-		": one version is a function and the other is a JSON workflow; restart it with the latest definition instead")
+		": one version is a function and the other is a JSON workflow; ", flow.Advice(s, "let it finish with its current version", "restart it with the latest definition instead"))
 }
 
 // refuseMethodUpgrade rejects an upgrade that would move a call to another entity, or separate it from its entity.

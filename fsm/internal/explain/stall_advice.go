@@ -1,0 +1,67 @@
+package explain
+
+import (
+	"math"
+	"strings"
+
+	"github.com/pawlhq/pawl/fsm/command"
+	"github.com/pawlhq/pawl/fsm/internal/build"
+	"github.com/pawlhq/pawl/fsm/internal/function"
+	"github.com/pawlhq/pawl/fsm/internal/repair"
+	"github.com/pawlhq/pawl/fsm/internal/state"
+	"github.com/pawlhq/pawl/fsm/types"
+)
+
+// stallAdvice introduces the error of the stalled task t with its remedies.
+func (x *Explainer) stallAdvice(e *state.Execution, t *state.Task) string {
+	advice := x.suppliedResultAdvice(e, t)
+	if advice == "" {
+		advice = x.terminationCaveat(e, t)
+	}
+	if e.Build() == "" {
+		return command.Join(advice, "Deploy code that fixes this: ")
+	}
+	return command.Join(advice, "The execution is pinned to build ", command.Quote(e.Build()), ". Run `pawl execution upgrade ", e.ID.String(), " --build BUILD`",
+		build.UncheckedMoveCaveat(x.S, e), " with a build that fixes this: ")
+}
+
+// suppliedResultAdvice explains how to correct a result that an operator has supplied, if it may have caused the stall of
+// t. The server knows the type of a result only if the step has an output schema.
+func (x *Explainer) suppliedResultAdvice(e *state.Execution, t *state.Task) string {
+	stop := repair.TerminationOf(x.S, e)
+	if !e.IsFunctionTask(t) || stop.Unsafe {
+		return ""
+	}
+	scanned := 0
+	for id, call := range x.S.Tasks.Before(types.TaskID{Exec: e.ID, Serial: math.MaxUint32}) {
+		if scanned++; id.Exec != e.ID || scanned > state.MaxRetryScan || !x.spend() {
+			break
+		}
+		if function.HasSuppliedResult(call) && (call.Entry > e.Function.Acted || strings.Contains(t.Reason, call.Ref)) {
+			return command.Join("An operator supplied the result of ", command.Quote(call.Ref), ". If that result is wrong, run `pawl execution terminate ", stop.Root.ID.String(),
+				"`, which runs no compensation, and then `", repair.RerunCommandLine(call), " --result JSON`", retryOfRoot(stop), ". Otherwise the code is at fault. ")
+		}
+	}
+	return ""
+}
+
+// terminationCaveat corrects the error of a stalled child that advises terminating it. SDKs write such errors without
+// knowing about the parent.
+func (x *Explainer) terminationCaveat(e *state.Execution, t *state.Task) string {
+	stop := repair.TerminationOf(x.S, e)
+	if stop.Root == e || !strings.Contains(t.Reason, "terminate") {
+		return ""
+	}
+	const caveat = "Do not terminate this child, because its parent would fail and may undo its own work. "
+	if stop.Unsafe {
+		return caveat
+	}
+	return command.Join(caveat, "If it must stop, run `pawl execution terminate ", stop.Root.ID.String(), "`, which runs no compensation, and then repair the child", retryOfRoot(stop), ". ")
+}
+
+func retryOfRoot(stop repair.Termination) string {
+	if !stop.RetryRoot {
+		return ""
+	}
+	return command.Join(", followed by `pawl execution retry ", stop.Root.ID.String(), "`")
+}
