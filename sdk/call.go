@@ -263,7 +263,7 @@ func (c *caller) try(ctx context.Context, limit time.Duration, t *traits, next c
 		return nil, &Error{Code: codeUnimplemented, Message: n.host + notImplemented, Definite: true, cause: err}
 	}
 	e := c.note(n, err, ctx.Err() != nil)
-	if !t.change {
+	if dry, ok := req.Any().(interface{ GetDryRun() bool }); !t.change || ok && dry.GetDryRun() {
 		e.Definite = true
 	}
 	return nil, e

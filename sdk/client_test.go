@@ -161,6 +161,23 @@ func TestResizeIsRetriedAfterAnUnknownOutcome(t *testing.T) {
 	})
 }
 
+func TestDryRunHasNoUnknownOutcome(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		n := newNetwork()
+		n.node(t, "a:1", func(f *fakeNode) {
+			f.resize = func() error { return apiError(connect.CodeUnknown, &apiv1.ErrorDetail{Code: "unknown_outcome"}) }
+		})
+		c := dialNodes(t, n, "a:1")
+		for _, dryRun := range []bool{false, true} {
+			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+			_, err := c.Cluster().Resize(ctx, &apiv1.ResizeClusterRequest{Size: 1, DryRun: dryRun})
+			if cancel(); err == nil || errors.Is(err, ErrUnknownOutcome) == dryRun {
+				t.Errorf("dry run %t: got %v, want an unknown outcome only for the change", dryRun, err)
+			}
+		}
+	})
+}
+
 func TestNoNodeAnswers(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		n := newNetwork()

@@ -72,7 +72,7 @@ type Error struct {
 	ExecutionID, TaskID string
 	// RetryAfter is the minimum delay before a retry; 0 if waiting does not help.
 	RetryAfter time.Duration
-	// Definite reports that the write was not applied and never will be. It is always true for reads.
+	// Definite reports that the write was not applied and never will be. It is always true for reads and dry runs.
 	Definite bool
 	// Plan is set if a repair was rejected only because this plan was not confirmed; see WithConfirmation.
 	Plan *RepairPlan

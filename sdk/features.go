@@ -21,6 +21,7 @@ const (
 	featureInteraction           = "interaction"
 	featureRepairs               = "repairs"
 	featureRequestContext        = "request_context"
+	featureRerunAllLater         = "rerun_all_later"
 	featureRerunResult           = "rerun_result"
 	featureStepDefaults          = "step_defaults"
 	featureTaskLogs              = "task_logs"

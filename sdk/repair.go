@@ -59,6 +59,12 @@ func WithDiscardedMessages() VerbOption {
 	return option("WithDiscardedMessages", func(o *verbOptions) { o.discardMessages = true })
 }
 
+// WithAllLaterCalls makes Rerun repeat every call that a function made after the result of FromTask, including those of
+// other batch items and branches.
+func WithAllLaterCalls() VerbOption {
+	return option("WithAllLaterCalls", func(o *verbOptions) { o.allLater = true })
+}
+
 // Restart runs a finished execution again from its first step, with the same input. It accepts
 // WithLatestDefinition, and returns ErrConflict if the execution is running. See also RepairPlan.
 func (e *Execution[Out]) Restart(ctx context.Context, opts ...VerbOption) error {
@@ -74,8 +80,8 @@ func (e *Execution[Out]) Retry(ctx context.Context, opts ...VerbOption) error {
 
 // Rerun runs a finished execution again from its first step. With FromTask, it repeats that task and the later tasks.
 // In a function, other batch items and independent branches usually keep their results; PlanRerun lists the repeated
-// calls. Rerun also accepts WithTaskInput, WithInput, WithNewCorrelation and WithDiscardedMessages, and returns
-// ErrConflict if the execution is running. See also RepairPlan.
+// calls. Rerun also accepts WithTaskInput, WithInput, WithNewCorrelation, WithDiscardedMessages and WithAllLaterCalls,
+// and returns ErrConflict if the execution is running. See also RepairPlan.
 func (e *Execution[Out]) Rerun(ctx context.Context, opts ...VerbOption) error {
 	return e.did("rerun", e.repair(ctx, RerunVerb, opts))
 }
@@ -132,11 +138,11 @@ func (e *Execution[Out]) repair(ctx context.Context, verb Verb, opts []VerbOptio
 	if err != nil {
 		return err
 	}
-	if warned, ok := resp.(interface{ GetWarning() string }); ok {
-		e.client.logRepairWarning(e.ID, warned.GetWarning())
-	} else if plan := resp.GetPlan(); plan.GetNeedsConfirmation() {
-		e.client.logRepairWarning(e.ID, plan.Summary)
+	warning := resp.GetWarning()
+	if plan := resp.GetPlan(); warning == "" && plan.GetNeedsConfirmation() { // An older node has no warning for an upgrade.
+		warning = plan.Summary
 	}
+	e.client.logRepairWarning(e.ID, warning)
 	return e.reopen(resp, nil)
 }
 
@@ -149,13 +155,14 @@ func (c *Client) logRepairWarning(execution, warning string) {
 type repairResponse interface {
 	GetPosition() string
 	GetPlan() *RepairPlan
+	GetWarning() string
 }
 
 // singleRepairOptions lists the options that Bulk does not accept.
 var singleRepairOptions = map[Verb][]string{
 	RestartVerb: {"WithConfirmation"},
 	RetryVerb:   {"WithConfirmation", "WithCalls"},
-	RerunVerb:   {"WithConfirmation", "WithDiscardedMessages"},
+	RerunVerb:   {"WithConfirmation", "WithDiscardedMessages", "WithAllLaterCalls"},
 	UpgradeVerb: {"WithConfirmation"},
 }
 
@@ -178,7 +185,7 @@ func (c *Client) sendRepair(ctx context.Context, id string, verb Verb, opts []Ve
 	case RerunVerb:
 		return c.executions.Rerun(ctx, &apiv1.RerunExecutionRequest{
 			ExecutionId: id, DryRun: dryRun, Build: o.Build, Confirm: o.digest, RequireConfirmation: o.RequireConfirmation, DiscardMessages: o.discardMessages,
-			TaskId: o.task, TaskInput: o.taskInput, WorkflowInput: o.Input, Correlation: o.Correlation, Result: o.result,
+			TaskId: o.task, TaskInput: o.taskInput, WorkflowInput: o.Input, Correlation: o.Correlation, Result: o.result, AllLater: o.allLater,
 		})
 	}
 	return c.executions.Upgrade(ctx, &apiv1.UpgradeExecutionRequest{
@@ -192,6 +199,8 @@ func (o *verbOptions) check(ctx context.Context, c *Client) error {
 	switch {
 	case o.err != nil:
 		return o.err
+	case o.allLater:
+		return c.require(ctx, featureRerunAllLater)
 	case o.DryRun, o.RequireConfirmation, o.discardMessages, o.digest != "", o.Build != "", len(o.calls)+len(o.Steps)+len(o.Confirm) > 0:
 		return c.require(ctx, featureRepairs)
 	case o.result != "":

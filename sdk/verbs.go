@@ -41,6 +41,7 @@ type verbOptions struct {
 	calls                 []string
 	digest                string
 	tree, discardMessages bool
+	allLater              bool
 	given                 []string // names of the options
 	err                   error
 }

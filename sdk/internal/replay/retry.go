@@ -80,7 +80,7 @@ func (m *Machine) mayLoseAgain(f *Future) bool {
 
 func changedRetry(r *record) string {
 	return fmt.Sprintf("the function makes the retried call %s with other arguments; to send the new ones, terminate the execution and rerun it "+
-		"from that call; to send the recorded ones, guard the change with Since", r.Ref)
+		"from that call; to send the recorded ones, guard the change with Since; before you terminate a child, read `pawl execution why`", r.Ref)
 }
 
 // release lets the server start a held call. The run must have passed verification.

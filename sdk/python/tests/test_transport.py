@@ -20,7 +20,7 @@ from support import DEADLINE, eventually
 import pawl
 from pawl._transport import channel, http2
 from pawl.api.v1.common_pb2 import ErrorDetail
-from pawl.api.v1.execution_pb2 import StartExecutionRequest
+from pawl.api.v1.execution_pb2 import RetryExecutionRequest, StartExecutionRequest
 from pawl.api.v1.task_pb2 import PollTasksRequest
 
 CODES = re.findall(r"(?m)^\| `(\w+)` \| \d+ \| \w+ \| (.*)", (Path(__file__).parents[3] / "docs/codes.md").read_text())
@@ -105,6 +105,16 @@ def test_only_a_refused_stream_is_known_to_be_unprocessed():
     with scripted(*script) as (client, calls), pytest.raises(pawl.Unavailable) as caught:
         client.call(PollTasksRequest())
     assert (len(calls), caught.value.definite) == (2, False)
+
+
+@pytest.mark.parametrize("dry_run", [False, True])
+def test_a_dry_run_that_loses_its_stream_has_changed_nothing(dry_run):
+    def reset(peer, stream):
+        peer.h2.reset_stream(stream, ErrorCodes.INTERNAL_ERROR)
+
+    with scripted(reset, fail("unauthenticated")) as (client, _), pytest.raises(pawl.ClusterError) as caught:
+        client.call(RetryExecutionRequest(dry_run=dry_run))
+    assert caught.value.definite == dry_run
 
 
 def test_worker_replaces_a_stream_without_response_headers(monkeypatch):

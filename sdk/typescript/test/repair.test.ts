@@ -398,3 +398,17 @@ test('the rules of 0.3 keep the whole input from a trigger', async (t) => {
   work(t, { serve: [old, current] })
   assert.deepEqual([await kit.run(old, input), await kit.run(current, input)], [[input], [2]])
 })
+
+test('a rerun repeats the other items of a batch only with allLater', async (t) => {
+  const basket = pawl.fn('basket', async () => {
+    await pawl.each([1, 2, 3], (person) => pay({ person }), { limit: 1 })
+    if (ledger.size <= 3) throw new pawl.Terminal('the total is wrong')
+  })
+  work(t, { serve: [basket] })
+  const run = await kit.start(basket, undefined)
+  await assert.rejects(run.result(), /the total is wrong/)
+  assert.match((await run.planRerun({ from: 'pay' })).summary, /keeps the results of 2 later calls/)
+  await run.rerun({ from: 'pay', allLater: true })
+  await run.result()
+  assert.deepEqual(paid(), [1, 1, 2, 2, 3, 3])
+})

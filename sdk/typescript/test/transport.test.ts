@@ -6,6 +6,7 @@ import { test, type TestContext } from 'node:test'
 import { create, toBinary } from '@bufbuild/protobuf'
 import { ClusterService } from '../dist/esm/gen/cluster_pb.js'
 import { ErrorDetailSchema } from '../dist/esm/gen/common_pb.js'
+import { ExecutionService } from '../dist/esm/gen/execution_pb.js'
 import { TaskService } from '../dist/esm/gen/task_pb.js'
 import { WorkerService } from '../dist/esm/gen/worker_pb.js'
 import * as pawl from '../dist/esm/index.js'
@@ -159,6 +160,17 @@ test('the client retries the errors that the manual marks as retryable', async (
     if (/\bRetry\b/.test(row) || ['canceled', 'deadline'].includes(code)) await status()
     else await assert.rejects(status(), { code })
     assert.equal(proxy.intercepts.size, 0)
+  }
+})
+
+test('a dry run that loses its stream has changed nothing', async (t) => {
+  const { proxy, connection } = await connect(t)
+  for (const dryRun of [false, true]) {
+    proxy.intercepts.set('Retry', (stream) => {
+      proxy.intercepts.set('Retry', (next) => reject(next, 'permission_denied'))
+      stream.on('error', () => {}).close(constants.NGHTTP2_INTERNAL_ERROR)
+    })
+    await assert.rejects(connection.call(ExecutionService.method.retry, { dryRun }), { definite: dryRun })
   }
 })
 

@@ -344,8 +344,8 @@ export class Execution<Out = JsonObject> {
    * has ended. The code is `not_migratable` if a step is incompatible.
    */
   async upgrade(options: UpgradeOptions = {}): Promise<void> {
-    const { position, plan } = await this.sendUpgrade(options, false)
-    this.repaired({ position, warning: plan?.needsConfirmation ? plan.summary : '' })
+    const { position, plan, warning } = await this.sendUpgrade(options, false)
+    this.repaired({ position, warning: warning || (plan?.needsConfirmation ? plan.summary : '') })
   }
 
   /** Returns the plan of {@link Execution.upgrade} with the same options, and changes nothing. */
@@ -450,13 +450,15 @@ export class Execution<Out = JsonObject> {
     const request = await this.repairRequest('Rerun', options, dryRun)
     const result = options.result === undefined ? '' : encode(options.result)
     if (result) await requireFeature(this.client.connection, 'rerun_result', options)
+    const { discardMessages, allLater } = options
+    if (allLater) await requireFeature(this.client.connection, 'rerun_all_later', options)
     let taskId = ''
     if (options.from !== undefined) {
       for await (const task of this.tasks(options)) if (task.ref === options.from) taskId = task.id
       if (!taskId) throw new PawlError('not_found', `execution ${this.id} has no task ${options.from}`)
     }
     const inputs = { taskInput: optional(options.taskInput), workflowInput: optional(options.input) }
-    return this.api.rerun({ ...request, ...inputs, taskId, result, discardMessages: options.discardMessages }, options)
+    return this.api.rerun({ ...request, ...inputs, taskId, result, discardMessages, allLater }, options)
   }
 
   private async sendUpgrade(options: UpgradeOptions, dryRun: boolean) {

@@ -44,6 +44,8 @@ export interface RerunOptions extends RepairOptions {
   result?: unknown
   /** Discards the signals and requests that the deleted calls have received, instead of delivering them again. */
   discardMessages?: boolean
+  /** Repeats every call that a function made after the result of `from`, including those of other batch items. */
+  allLater?: boolean
 }
 
 /** Options of {@link Execution.upgrade}. */

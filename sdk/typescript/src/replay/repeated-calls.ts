@@ -120,6 +120,7 @@ export function refusedJoin({ name, ref, reason }: CallRecord): string {
 export function changedRetry({ ref }: CallRecord): string {
   return (
     `the function makes the retried call ${ref} with other arguments; to send the new ones, terminate the execution ` +
-    'and rerun it from that call; to send the recorded ones, guard the change with pawl.since'
+    'and rerun it from that call; to send the recorded ones, guard the change with pawl.since; ' +
+    'before you terminate a child, read `pawl execution why`'
   )
 }

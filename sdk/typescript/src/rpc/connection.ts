@@ -97,7 +97,8 @@ export class Connection {
     const { body, reads, repeatable, limit } = prepare(method, init)
     const trace = traced.has(method.input.name) ? currentTrace() : undefined
     const send = (node: Node) => this.exchange(node, method, body, limit, signal, trace)
-    return (await this.retry(send, { reads, repeatable, signal })).message
+    const dryRun = 'dryRun' in init && init.dryRun === true
+    return (await this.retry(send, { reads: reads || dryRun, repeatable, signal })).message
   }
 
   /** Returns the JSON body of a GET request. It retries like call, and its timeout restarts whenever data arrives. */

@@ -14,6 +14,7 @@ export type Feature =
   | 'interaction'
   | 'inline_steps'
   | 'rerun_result'
+  | 'rerun_all_later'
   | 'tools'
   | 'repairs'
   | 'builds'

@@ -200,7 +200,7 @@ class AsyncClient(_Connected):
             for result in (await self._link.call(request)).results:
                 if result.HasField("error"):
                     errors[result.execution_id] = from_detail(result.error)
-                elif result.plan.needs_confirmation and result.execution_id not in digests:
+                elif result.plan.warnings or (result.plan.needs_confirmation and result.execution_id not in digests):
                     log.warning("execution %s: %s", result.execution_id, result.plan.summary)
         return errors
 

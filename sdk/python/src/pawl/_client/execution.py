@@ -368,6 +368,7 @@ class AsyncExecution(Generic[T]):
         confirm: str = "",
         require_confirmation: bool = False,
         build: str = "",
+        all_later: bool = False,
     ) -> None:
         """Runs a finished execution again from one of its tasks, and repeats the later tasks.
 
@@ -385,11 +386,13 @@ class AsyncExecution(Generic[T]):
             confirm: The digest from `plan_rerun`, as in `retry`.
             require_confirmation: As in `retry`.
             build: A build to move the execution to, without a replay check.
+            all_later: Whether to repeat every call that a function made after the result of from_task, including
+                those of other batch items and branches.
 
         Raises:
             Conflict: The execution is running.
         """
-        request = await self._rerun_request(from_task, task_input, input, result, discard_messages)
+        request = await self._rerun_request(from_task, task_input, input, result, discard_messages, all_later)
         await self._repair(request, reason, confirm, require_confirmation, build)
 
     async def plan_rerun(
@@ -401,16 +404,21 @@ class AsyncExecution(Generic[T]):
         result: Any = ...,
         discard_messages: bool = False,
         build: str = "",
+        all_later: bool = False,
     ) -> RepairPlan:
         """Returns the plan of `rerun` with the same options, and changes nothing."""
         return await self._plan(
-            await self._rerun_request(from_task, task_input, input, result, discard_messages), build
+            await self._rerun_request(from_task, task_input, input, result, discard_messages, all_later), build
         )
 
-    async def _rerun_request(self, from_task: str, task_input: Any, input: Any, result: Any, discard: bool) -> Repair:
+    async def _rerun_request(
+        self, from_task: str, task_input: Any, input: Any, result: Any, discard: bool, all_later: bool
+    ) -> Repair:
+        if all_later:
+            await self._link.require("rerun_all_later")
         if from_task:
             from_task = next((task.id for task in reversed(await self.tasks()) if task.ref == from_task), from_task)
-        request = pb.RerunExecutionRequest(task_id=from_task, discard_messages=discard)
+        request = pb.RerunExecutionRequest(task_id=from_task, discard_messages=discard, all_later=all_later)
         request.task_input, request.workflow_input = optional(task_input), optional(input)
         if result is not ...:
             await self._link.require("rerun_result")

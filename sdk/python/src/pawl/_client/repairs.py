@@ -20,12 +20,12 @@ def retry_request(resume_children: bool, calls: str | Iterable[str], steps: str 
 
 
 async def send_repair(link: Link, request: Repair) -> Any:
-    """Returns the response, and logs the warning of a repair that the caller has not confirmed."""
+    """Returns the response, and logs its warning unless the caller has confirmed all that it describes."""
     if any(field.name in _PLAN_FIELDS for field, _ in request.ListFields()):
         await link.require("repairs")
     response = await link.call(request)
-    warning = getattr(response, "warning", "") or (response.plan.needs_confirmation and response.plan.summary)
-    if warning and not request.dry_run and not request.confirm:
+    warning = response.warning or (response.plan.needs_confirmation and response.plan.summary)
+    if warning and not request.dry_run and (not request.confirm or response.plan.warnings):
         log.warning("execution %s: %s", request.execution_id, warning)
     return response
 

@@ -57,7 +57,8 @@ def changed_retry(record: Record) -> str:
     """Returns the reason for a stall at a held call whose arguments have changed."""
     return (
         f"the function makes the retried call {record.ref} with other arguments; to send the new ones, terminate the "
-        "execution and rerun it from that call; to send the recorded ones, guard the change with pawl.since"
+        "execution and rerun it from that call; to send the recorded ones, guard the change with pawl.since; "
+        "before you terminate a child, read `pawl execution why`"
     )
 
 

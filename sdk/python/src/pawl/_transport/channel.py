@@ -132,6 +132,7 @@ class Channel:
     ) -> Any:
         began, backoff, tries = time.monotonic(), Backoff(0.005, 1), 0
         deadline = began + (self._timeout if timeout is None else timeout)
+        dry_run = getattr(request, "dry_run", False)
         while True:
             generation = self.settings.generation
             try:
@@ -140,6 +141,7 @@ class Channel:
                 return await self._try(node, method, data, limit, trace)
             except ClusterError as error:
                 tries += 1
+                error.definite = error.definite or dry_run
                 unknown = not method.reads and (unknown or not error.definite)
                 if isinstance(error, Unauthenticated) and tries < 3 and await self.renew_credentials(generation):
                     continue
