@@ -77,3 +77,14 @@ func TestRESTRepairReturnsItsPlanAsAWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestRefusalNamesARepairOnlyWithThePermissionToRead(t *testing.T) {
+	s, ctx := serveEnforced(t), t.Context()
+	s.commit(&fsm.PutRole{Role: access.Role{Name: "repairer", Permissions: []access.Permission{access.ExecutionOperate}}})
+	id := s.completedGreeting(t)
+	for token, want := range map[string]string{s.account("bot", "repairer"): "`pawl execution why " + id, s.rootToken(): "would repeat its effects"} {
+		if _, err := s.as(token).executions.Retry(ctx, &apiv1.RetryExecutionRequest{ExecutionId: id}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want an error with %q", err, want)
+		}
+	}
+}

@@ -51,7 +51,7 @@ func TestCommandsAndRoutesForSagas(t *testing.T) {
 	route("GET", "/api/workflow/"+id, `"taskReferenceName":"pay_compensation"`)
 	d.want(0, "task update --execution "+id+" --ref pay_compensation --status FAILED_WITH_TERMINAL_ERROR --reason 'account closed'")
 	d.want(0, "execution get "+id, "FAILED", "Step ship failed: sold out", "pawl.failed_compensations", "account closed")
-	d.want(0, "execution get -o json "+id, `"compensated":true`, "pawl execution restart")
+	d.want(0, "execution get -o json "+id, `"compensated":true`, "pawl execution why")
 	d.want(0, "execution history --waterfall "+id, "pay_compensation")
 	d.want(cli.ExitRefused, "execution retry "+id, "restart it")
 	route("GET", "/metrics", "\npawl_compensations_failed_total 1\n")

@@ -25,7 +25,7 @@ func (a *API) change(c *call, body fsm.Body) (fsm.Outcome, error) {
 	return out, err
 }
 
-// planWarnings returns the summaries of the plans that need confirmation.
+// planWarnings returns the summaries of the plans that need confirmation or have warnings.
 func planWarnings(res fsm.Result) (texts []string) {
 	if text := res.Plan.Warning(); text != "" {
 		texts = append(texts, text)
@@ -44,10 +44,13 @@ func (c *call) confirmation() fsm.Confirmation { return fsm.Confirmation{Confirm
 // maxWarningBytes bounds the Warning headers of a response: nginx allows 4 KiB for all headers by default.
 const maxWarningBytes = 2 << 10
 
+// maxWarningText shortens a long summary, so that the first warning fits into maxWarningBytes with its escapes.
+const maxWarningText = 1600
+
 // warn adds Warning headers, as Kubernetes does. Conductor's response bodies have no field for warnings.
 func (c *call) warn(warnings []string) {
 	for _, text := range warnings {
-		value := "299 - " + strconv.QuoteToASCII(text)
+		value := "299 - " + strconv.QuoteToASCII(text[:min(len(text), maxWarningText)])
 		if len(strings.Join(c.w.Header().Values("Warning"), "Warning: "))+len(value) > maxWarningBytes {
 			return
 		}

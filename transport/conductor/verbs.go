@@ -23,7 +23,7 @@ func verbRoutes() []route {
 		{method: "POST", path: "/workflow/{workflowId}/retry", about: "Retry the failed tasks of a workflow",
 			query: []param{flag("resumeSubworkflowTasks", false), confirm}, none: http.StatusNoContent, does: does((*API).retry)},
 		{method: "POST", path: "/workflow/{workflowId}/rerun", about: "Rerun a workflow from one of its tasks",
-			query: []param{confirm}, does: reads((*API).rerun), tells: plain("")},
+			query: []param{confirm, flag("allLater", false)}, does: reads((*API).rerun), tells: plain("")},
 		{method: "DELETE", path: "/workflow/{workflowId}", about: "Terminate a workflow",
 			query: []param{reason, flag("triggerFailureWorkflow", false)},
 			does: verb(func(c *call, id fsm.ExecID) fsm.Body {
@@ -118,6 +118,7 @@ func (a *API) rerun(c *call, r RerunWorkflowRequest) (any, error) {
 		return nil, err
 	}
 	body := &fsm.RerunExecution{Exec: id, WorkflowInput: objectOrNone(r.WorkflowInput), Correlation: string(r.CorrelationID), Confirmation: c.confirmation()}
+	body.AllLater = c.flag("allLater")
 	if r.ReRunFromTaskID != "" {
 		if body.Task, err = fsm.ParseID(r.ReRunFromTaskID); err != nil || body.Task.Serial == 0 {
 			return nil, badRequest("Task " + r.ReRunFromTaskID + " not found")

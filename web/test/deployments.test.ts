@@ -103,13 +103,21 @@ test('a canary is compared, promoted, rolled back, repaired and deleted', async 
   await expect(link(page, `${bad}:checkout.v1`)).toBeVisible()
   await page.goto(`/executions/${waiting}`)
   await expect(link(page, bad)).toBeVisible()
-  await act(page, 'Upgrade', { Build: good }, `moves to ${good}`)
+  async function moveToGood(operation: string) {
+    await button(page, operation).click()
+    await fill(dialog, { Build: good })
+    await expect(dialog).toContainText('Warning: the plan cannot know which calls the new code adds')
+    await dialog.getByLabel('Confirm this plan').check()
+    await button(dialog, operation).click()
+  }
+  await moveToGood('Upgrade')
   await expect(badge(page)).toHaveText(['Completed'])
 
   await page.goto('/executions?query=workflowId=' + bulk)
   await page.getByLabel('Select all matches').check()
   await button(page, 'Retry').click()
   await fill(dialog, { Build: good })
+  await dialog.getByLabel('Include executions').check()
   await button(dialog, 'Retry 1').click()
   await expect.poll(() => pawl.execution(bulk)).toMatchObject({ status: 'COMPLETED', build: good })
 
@@ -125,7 +133,7 @@ test('a canary is compared, promoted, rolled back, repaired and deleted', async 
   await expect(badge(page)).toHaveText(['Completed'])
 
   await page.goto(`/executions/${retried}`)
-  await act(page, 'Retry', { Build: good })
+  await moveToGood('Retry')
   await expect(badge(page)).toHaveText(['Completed'])
   await link(page, good).click()
   await act(row(page, bad), 'Delete')

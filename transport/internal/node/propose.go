@@ -50,7 +50,7 @@ func (n *Node) DryRun(ctx context.Context, body fsm.Body) (fsm.Outcome, error) {
 		return fsm.Outcome{}, err
 	}
 	res, err := fsm.DryRun(v, n.MeteredPast(ctx, v), body)
-	out, err := wire.RejectionAsError(fsm.Outcome{Position: wire.Position(v), Result: n.VisiblePlans(ctx, res)}, err)
+	out, err := wire.RejectionAsError(fsm.Outcome{Position: wire.Position(v), Result: n.withRepairAdvice(ctx, n.VisiblePlans(ctx, res))}, err)
 	if err != nil {
 		return out, wire.ReadError(n.LogInternal(wire.ClientFields(err)))
 	}
@@ -93,7 +93,7 @@ func (n *Node) Propose(ctx context.Context, by Caller, p gate.Proposal) (fsm.Out
 		try = n.partly(ctx, c)
 	}
 	out, err := n.Repeat(ctx, by, try)
-	out.Result = n.VisiblePlans(ctx, out.Result)
+	out.Result = n.withRepairAdvice(ctx, n.VisiblePlans(ctx, out.Result))
 	out, err = wire.RejectionAsError(out, err)
 	return out, n.withoutSuggestion(ctx, err)
 }

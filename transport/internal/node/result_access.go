@@ -96,6 +96,10 @@ func redactPlan(p *fsm.RepairPlan) *fsm.RepairPlan {
 	redacted := *p
 	redacted.Groups, redacted.Notes, redacted.Incomplete = nil, nil, true
 	redacted.Summary = "listing the calls of a plan requires the permission " + string(access.ExecutionRead)
+	if len(p.Warnings) > 0 {
+		redacted.Warnings = []string{"the repair may lose messages, keep outdated results or run calls that the plan cannot know"}
+		redacted.Notes, redacted.Summary = redacted.Warnings, redacted.Warnings[0]+"; "+redacted.Summary
+	}
 	if p.NeedsConfirmation {
 		redacted.Summary = "the repair may repeat an effect or continue past an error handler; " + redacted.Summary
 	}

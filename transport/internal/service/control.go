@@ -142,7 +142,7 @@ func (x *executions) Rerun(ctx context.Context, req *apiv1.RerunExecutionRequest
 	}
 	body := &fsm.RerunExecution{
 		Exec: id, TaskInput: wire.Payload(req.TaskInput), WorkflowInput: wire.Payload(req.WorkflowInput), Correlation: req.Correlation,
-		DiscardMessages: req.DiscardMessages, Build: req.Build, Confirmation: confirmationOf(req),
+		DiscardMessages: req.DiscardMessages, AllLater: req.AllLater, Build: req.Build, Confirmation: confirmationOf(req),
 	}
 	if req.Result != "" {
 		if req.TaskInput != "" {
@@ -207,13 +207,17 @@ func (x *executions) Upgrade(ctx context.Context, req *apiv1.UpgradeExecutionReq
 		if rej != nil {
 			return nil, wire.ChangeError(res.Rejection)
 		}
-		return &apiv1.UpgradeExecutionResponse{Version: u.Version, Skipped: u.Skipped, Position: wire.Position(v).String(), Plan: wire.RepairPlan(res.Plan)}, nil
+		return &apiv1.UpgradeExecutionResponse{
+			Version: u.Version, Skipped: u.Skipped, Position: wire.Position(v).String(), Plan: wire.RepairPlan(res.Plan), Warning: withPlanWarning("", res.Plan),
+		}, nil
 	}
 	out, err := x.node.Intervene(ctx, req, body)
 	if err != nil {
 		return nil, err
 	}
-	return &apiv1.UpgradeExecutionResponse{Version: out.Result.Version, Position: out.Position.String(), Plan: wire.RepairPlan(out.Result.Plan)}, nil
+	return &apiv1.UpgradeExecutionResponse{
+		Version: out.Result.Version, Position: out.Position.String(), Plan: wire.RepairPlan(out.Result.Plan), Warning: withPlanWarning("", out.Result.Plan),
+	}, nil
 }
 
 // SetVariables writes variables of an execution.

@@ -42,6 +42,13 @@ func (x *executions) Explain(ctx context.Context, req *apiv1.ExplainExecutionReq
 			return nil, wire.ReadError(wire.NotFound("task", req.Id))
 		}
 	}
+	if id.Serial == 0 && whole.Status.Terminal() && whole.Status != fsm.Completed {
+		advice, err := x.node.SafestRepair(ctx, v, id.Exec)
+		if err != nil {
+			return nil, wire.ReadError(x.node.LogInternal(err))
+		}
+		whole.Reasons[0].Text += repairSentence(whole.Status, advice) // The first reason is fsm.WhyEnded.
+	}
 	resp := &apiv1.ExplainExecutionResponse{
 		Status: apiv1.Execution_Status(whole.Status), More: whole.More, Position: wire.Position(v).String(),
 	}
@@ -51,6 +58,14 @@ func (x *executions) Explain(ctx context.Context, req *apiv1.ExplainExecutionReq
 		resp.Reasons = append(resp.Reasons, waitReason(&whole.Reasons[i]))
 	}
 	return resp, nil
+}
+
+// repairSentence introduces the result of SafestRepair. A terminated execution was usually stopped on purpose.
+func repairSentence(status fsm.Status, advice string) string {
+	if status == fsm.Terminated {
+		return " Repair, only if it must still run: " + advice + "."
+	}
+	return " Repair: " + advice + "."
 }
 
 func waitReason(r *fsm.Reason) *apiv1.WaitReason {

@@ -75,6 +75,7 @@ var optionalFeatures = map[string]fsm.Version{
 	"inline_steps": fsm.InlineSteps, "rerun_result": fsm.RerunResults, "repairs": fsm.Repairs,
 
 	"compensation_selection": fsm.CompensationSelection,
+	"rerun_all_later":        fsm.RerunsCanRepeatAllLater,
 }
 
 // Features returns the optional features that all nodes support.

@@ -56,7 +56,7 @@ func repair(ctx context.Context, n *node.Node, req repairRequest, body fsm.Body)
 	return repairResponse{out.Position.String(), withPlanWarning(warnings[0], out.Result.Plan), wire.RepairPlan(out.Result.Plan)}, err
 }
 
-// withPlanWarning appends the summary of a plan that needs confirmation to another warning, which may be empty.
+// withPlanWarning appends the summary of a plan that needs confirmation or has warnings to another warning, which may be empty.
 func withPlanWarning(warning string, plan *fsm.RepairPlan) string {
 	if warning != "" && plan.Warning() != "" {
 		warning += "; "

@@ -356,6 +356,9 @@ func RepairPlan(p *fsm.RepairPlan) *apiv1.RepairPlan {
 	for _, note := range p.Notes {
 		m.Notes = append(m.Notes, ValidText(note))
 	}
+	for _, warning := range p.Warnings {
+		m.Warnings = append(m.Warnings, ValidText(warning))
+	}
 	for _, g := range p.Groups {
 		group := &apiv1.RepairGroup{
 			Action: apiv1.RepairGroup_Action(g.Action), Name: ValidText(g.Name), Definition: ValidText(g.Definition),

@@ -1,10 +1,13 @@
 // The compensations of an execution. They are tasks, but not steps of its definition.
 import { here } from '../address'
+import { call } from '../api/call'
+import { once, useLive } from '../api/live'
 import type { Task } from '../api/types'
 import { plural } from '../format'
 import { flatten, type Step } from '../graph/steps'
 import { asObject, asText, fieldsOf } from '../json'
 import { Notice, StatusIcon } from '../ui/status'
+import { withCode } from './plan'
 import { attemptsOf, type Inspected } from './rows'
 
 export const hasCompensations = (steps: Step[]): boolean =>
@@ -77,6 +80,13 @@ function StepList({ of }: { of: unknown[] }) {
   )
 }
 
+/** Shows the server's advice, which it has checked with dry runs. They can be slow, so it is read only once. */
+function SafestRepair({ id }: { id?: string }) {
+  const { data } = useLive(() => call('Execution.Explain', { id }), [id], once)
+  const text = data?.reasons?.[0]?.text ?? ''
+  return <>{withCode(/Repair[:,].*/s.exec(text)?.[0] ?? '')}</>
+}
+
 /** Reports the outcome of the compensations, and the effects that an execution may have left behind. */
 export function CompensationOutcome({ run: { execution = {} } }: { run: Inspected }) {
   const { ended, compensated, failedCompensations, output, uncertainCalls = [] } = execution
@@ -101,10 +111,7 @@ export function CompensationOutcome({ run: { execution = {} } }: { run: Inspecte
         ended &&
         compensated && (
           <Notice tone="quiet">
-            Compensations have run, so a retry is not possible.{' '}
-            {execution.remainingEffects
-              ? 'Restart can repeat the remaining effects, so undo them first.'
-              : 'Use Restart.'}
+            Compensations have run, so a retry is not possible. <SafestRepair key={ended} id={execution.id} />
           </Notice>
         )
       )}

@@ -42,6 +42,9 @@ const outcomes: Partial<Record<PlannedCallOutcome, string>> = {
 export const otherWarning = ({ warning = '', plan }: BulkResult): string =>
   warning.replace(plan?.summary ?? '', '').replace(/^[.; ]+|[; ]+$/g, '')
 
+/** Formats the commands in a message of the server. */
+export const withCode = (text: string) => text.split('`').map((part, i) => (i % 2 ? <code>{part}</code> : part))
+
 /** Adds up the equal groups of several plans. */
 function merge(plans: RepairPlan[]): RepairGroup[] {
   if (plans.length === 1) return plans[0].groups ?? []
@@ -70,6 +73,7 @@ export function Plan({ of }: { of: RepairPlan[] }) {
   const groups = merge(of)
   const incomplete = of.some((plan) => plan.incomplete)
   const notes = [...new Set(of.flatMap((plan) => plan.notes ?? []))]
+  const warnings = new Set(of.flatMap((plan) => plan.warnings ?? []))
   if (!groups.length && !notes.length && !incomplete) return null
   const severalDefinitions = groups.some(({ definition }) => definition !== groups[0].definition)
   const sections = (risky: boolean) =>
@@ -101,8 +105,10 @@ export function Plan({ of }: { of: RepairPlan[] }) {
       {sections(false)}
       {sections(true)}
       {notes.map((note) => (
-        <section>
-          <p>Note: {note.split('`').map((part, i) => (i % 2 ? <code>{part}</code> : part))}.</p>
+        <section class={warnings.has(note) ? 'warn' : undefined}>
+          <p>
+            {warnings.has(note) ? 'Warning' : 'Note'}: {withCode(note)}.
+          </p>
         </section>
       ))}
       {incomplete && <section class="warn">The repair affects more calls than this plan lists.</section>}

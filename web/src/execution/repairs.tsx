@@ -37,7 +37,7 @@ function repair<T extends BulkResult>(
           {note?.(response, values)}
           {plan && <Plan of={[plan]} />}
           {confirmRepeat(warning)}
-          {plan?.needsConfirmation && !warning && (
+          {(plan?.needsConfirmation || plan?.warnings) && !warning && (
             <label class="confirm">
               <input type="checkbox" required /> Confirm this plan
             </label>
@@ -107,6 +107,16 @@ export function retryCall(execution: Execution, { executionId, ref = '', name = 
 
 const discardField: Field = { label: 'Discard signals and requests instead of delivering them again', kind: 'checkbox' }
 
+const allLaterField: Field = {
+  label: 'Also repeat the later calls of other batch items and branches',
+  kind: 'checkbox',
+}
+
+async function repeatsAllLater({ allLater }: Values): Promise<boolean> {
+  if (allLater) await requireFeature('rerun_all_later', 'Repeat the later calls')
+  return !!allLater
+}
+
 async function discardsMessages({ discard }: Values): Promise<boolean> {
   if (discard) await requireFeature('repairs', 'Discard signals and requests')
   return !!discard
@@ -123,7 +133,7 @@ export function rerun(execution: Execution, { id: taskId, executionId, ref, inpu
     says: 'This step runs again, and so do the later tasks that may depend on it. Earlier tasks are kept.',
     fields: {
       input: { label: 'Input', kind: 'code', initial },
-      ...(execution.function && { discard: discardField }),
+      ...(execution.function && { allLater: allLaterField, discard: discardField }),
       build: buildField(execution),
       reason: reasonField,
     },
@@ -131,13 +141,14 @@ export function rerun(execution: Execution, { id: taskId, executionId, ref, inpu
       command('execution rerun', [executionId], {
         from: taskId,
         'task-input': edited(values),
+        'all-later': !!values.allLater,
         'discard-messages': !!values.discard,
         build: values.build,
         reason: values.reason,
       }),
     ...repair(async (values, options) => {
-      const discardMessages = await discardsMessages(values)
-      return call('Execution.Rerun', { executionId, taskId, taskInput: edited(values), discardMessages, ...options })
+      const choices = { allLater: await repeatsAllLater(values), discardMessages: await discardsMessages(values) }
+      return call('Execution.Rerun', { executionId, taskId, taskInput: edited(values), ...choices, ...options })
     }),
   }
 }

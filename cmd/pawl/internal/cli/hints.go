@@ -133,7 +133,7 @@ func (h *Hints) ofAnswer(answer any) {
 		}
 		if (a.GetCompensated() || NounOf(h.Cmd) == "entity") && HasFailed(a) { // a retry would be refused
 			h.Add("execution get --tasks", a.Id)
-			h.Add("execution restart", a.Id)
+			h.Add("execution why", a.Id) // It names the safest repair.
 			return
 		}
 		if a.GetSupersededBy() != "" {

@@ -156,7 +156,7 @@ func verbsOfEnded() []verb {
 		},
 	}, {
 		name: "rerun", short: "Rerun finished executions from a task or from the first step",
-		long:    "Tasks after the chosen task are discarded; completed tasks in parallel branches are kept. The task may belong to a sub-workflow. In a function, the chosen call and all calls that were made after its result are discarded. With --result, the function's step, task or signal wait completes with that result and does not run again. This is refused if a compensation may have undone the call.",
+		long:    "Tasks after the chosen task are discarded; completed tasks in parallel branches are kept. The task may belong to a sub-workflow. In a function, the chosen call and the calls that depend on its result are discarded; other batch items usually keep their results unless you add --all-later. With --result, the function's step, task or signal wait completes with that result and does not run again. This is refused if a compensation may have undone the call.",
 		example: "  pawl execution rerun 3f-05c2-a71 --from charge --task-input '{\"n\":2}'\n  pawl execution rerun 3f-05c2-a71 --from score --result '{\"risk\":0}'",
 		done:    "reran", kind: apiv1.BulkExecutionsRequest_RERUN, tries: true,
 		flags: func(f *pflag.FlagSet, s *steering) {
@@ -166,6 +166,7 @@ func verbsOfEnded() []verb {
 			inputFlag(f, s, "new execution input")
 			f.StringVar(&s.Correlation, "correlation", "", "new correlation id")
 			f.BoolVar(&s.discardMessages, "discard-messages", false, "discard the signals and requests that the discarded calls have received, instead of delivering them again")
+			f.BoolVar(&s.allLater, "all-later", false, "repeat every call that a function made after the result of --from, including those of other batch items and branches")
 		},
 		one: func(ctx context.Context, x apiv1client.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			task, err := resolveTask(ctx, x, id, s.task)
@@ -174,7 +175,7 @@ func verbsOfEnded() []verb {
 			}
 			return x.Rerun(ctx, &apiv1.RerunExecutionRequest{ExecutionId: id, TaskId: task, TaskInput: s.taskInput, Result: s.Output,
 				WorkflowInput: s.Input, Correlation: s.Correlation, DryRun: s.DryRun, Reason: s.Reason, RequestId: s.RequestId,
-				Build: s.Build, Confirm: s.digest, RequireConfirmation: s.RequireConfirmation, DiscardMessages: s.discardMessages})
+				Build: s.Build, Confirm: s.digest, RequireConfirmation: s.RequireConfirmation, DiscardMessages: s.discardMessages, AllLater: s.allLater})
 		},
 	}, {
 		name: "delete", short: "Delete finished executions and their tasks", example: "  pawl execution delete 3f-05c2-a71\n  pawl execution delete 3f-05c2-a71 --tree --dry-run",

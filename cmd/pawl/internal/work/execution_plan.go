@@ -75,28 +75,34 @@ func printPlans(out io.Writer, plans []*apiv1.RepairPlan, noun string) {
 	groups, notes := mergePlans(plans), mergeNotes(plans)
 	if len(groups) == 0 { // no call is affected, or the caller may not read the calls
 		fmt.Fprintln(out, "  "+cli.InLine(plans[0].Summary))
-		notes = notes[len(mergeNotes(plans[:1])):] // The summary includes its notes.
+		notes = slices.DeleteFunc(notes, func(note string) bool { return slices.Contains(plans[0].Notes, note) }) // The summary includes them.
 	}
 	printPlanGroups(out, groups)
 	for _, note := range notes {
-		fmt.Fprintln(out, "  "+cli.Wrap("Note: "+cli.InLine(note), 2, cli.TerminalWidth(out)))
+		mark, label := "  ", "Note: "
+		if slices.ContainsFunc(plans, func(p *apiv1.RepairPlan) bool { return slices.Contains(p.Warnings, note) }) {
+			mark, label = "! ", "Warning: "
+		}
+		fmt.Fprintln(out, mark+cli.Wrap(label+cli.InLine(note), 2, cli.TerminalWidth(out)))
 	}
 	if slices.ContainsFunc(plans, (*apiv1.RepairPlan).GetIncomplete) {
 		fmt.Fprintln(out, "  The repair affects more calls than this plan lists.")
 	}
-	risky := len(slices.DeleteFunc(slices.Clone(plans), func(p *apiv1.RepairPlan) bool { return !p.NeedsConfirmation }))
+	risky := len(slices.DeleteFunc(slices.Clone(plans), func(p *apiv1.RepairPlan) bool { return !p.NeedsConfirmation && len(p.Warnings) == 0 }))
 	if risky > 0 && risky < len(plans) {
 		fmt.Fprintf(out, "Confirmation is needed for %d of these executions.\n", risky)
 	}
 	fmt.Fprintln(out)
 }
 
-// mergeNotes returns the distinct notes of the plans.
+// mergeNotes returns the distinct notes of the plans. Warnings come first, so that the limit omits them last.
 func mergeNotes(plans []*apiv1.RepairPlan) (notes []string) {
-	for _, p := range plans {
-		for _, note := range p.Notes {
-			if !slices.Contains(notes, note) && len(notes) < maxShownExecutions {
-				notes = append(notes, note)
+	for _, notesOf := range []func(*apiv1.RepairPlan) []string{(*apiv1.RepairPlan).GetWarnings, (*apiv1.RepairPlan).GetNotes} {
+		for _, p := range plans {
+			for _, note := range notesOf(p) {
+				if !slices.Contains(notes, note) && len(notes) < maxShownExecutions {
+					notes = append(notes, note)
+				}
 			}
 		}
 	}

@@ -14,21 +14,26 @@ import (
 	"github.com/pawlhq/pawl/sdk"
 )
 
-// repairsFeature is the cluster feature for repair plans.
-const repairsFeature = "repairs"
+// The cluster features for repair plans and for --all-later.
+const (
+	repairsFeature  = "repairs"
+	allLaterFeature = "rerun_all_later"
+)
 
 // repairHelp is part of the help of every repair command.
 const repairHelp = `
 --dry-run prints the repair plan on standard error. If the plan may repeat an
-effect or continues past an error handler, the command asks for confirmation in
-a terminal. A script gets a warning instead, or is rejected if the repair
-requires --confirm. A bulk operation skips and lists the rejected executions.
+effect, loses messages or continues past an error handler, the command asks for
+confirmation in a terminal. A script gets a warning instead, or is rejected if
+the repair requires --confirm. A bulk operation skips and lists the rejected
+executions.
 `
 
 // repairOptions holds the options of a repair that a bulk request cannot express.
 type repairOptions struct {
 	calls           []string
 	discardMessages bool
+	allLater        bool
 	// digest identifies the accepted plan of a single execution.
 	digest string
 	// command is the command line without the execution and the digest.
@@ -56,8 +61,11 @@ func (s *steering) prepareRepair(g *cli.Globals, cmd *cobra.Command, ids []strin
 	if cmd.Flags().Changed("build") && s.Build == "" {
 		return cli.Usagef("build: must not be empty")
 	}
-	used := ""
-	for _, flag := range []string{"step", "call", "confirm", "discard-messages", "build"} {
+	if s.allLater && s.task == "" {
+		return cli.Usagef("all-later: requires --from, because a rerun from the first step repeats all calls anyway")
+	}
+	used, feature := "", repairsFeature
+	for _, flag := range []string{"step", "call", "confirm", "discard-messages", "build", "all-later"} {
 		if !cmd.Flags().Changed(flag) {
 			continue
 		}
@@ -68,8 +76,11 @@ func (s *steering) prepareRepair(g *cli.Globals, cmd *cobra.Command, ids []strin
 	if used == "" {
 		return nil
 	}
+	if s.allLater {
+		feature = allLaterFeature
+	}
 	return g.Call(cmd, func(ctx context.Context, c *pawl.Client) error {
-		return cli.RequireFeature(ctx, c, true, repairsFeature, used)
+		return cli.RequireFeature(ctx, c, true, feature, used)
 	})
 }
 
@@ -184,7 +195,8 @@ func asBulkResult(id string, response any) *apiv1.BulkResult {
 	}
 	if w, ok := response.(interface{ GetWarning() string }); ok {
 		r.Warning = w.GetWarning()
-	} else if r.Plan.GetNeedsConfirmation() {
+	}
+	if r.Warning == "" && r.Plan.GetNeedsConfirmation() { // An older node has no warning for an upgrade.
 		r.Warning = r.Plan.Summary
 	}
 	return r
@@ -214,7 +226,7 @@ func (s *steering) printPlansAndWarnings(g *cli.Globals, cmd *cobra.Command, res
 	}
 	var unreported []*apiv1.RepairPlan // neither a preview nor a warning has shown their notes
 	for _, r := range results {
-		if r.Plan != nil && !r.Plan.NeedsConfirmation && s.previewed == nil {
+		if r.Plan != nil && !r.Plan.NeedsConfirmation && len(r.Plan.Warnings) == 0 && s.previewed == nil {
 			unreported = append(unreported, r.Plan)
 		}
 		if p := r.Error.GetPlan(); p != nil && !g.JSON() {

@@ -720,7 +720,7 @@ export const ListFeaturesRequestSchema: GenMessage<ListFeaturesRequest> = /*@__P
 export type ListFeaturesResponse = Message<"pawl.api.v1.ListFeaturesResponse"> & {
   /**
    * Any of builds, checkpoints, compensation_selection, inline_steps, interaction, repairs,
-   * request_context, rerun_result, skipped_time, step_defaults, task_logs, tools and triggers.
+   * request_context, rerun_all_later, rerun_result, skipped_time, step_defaults, task_logs, tools and triggers.
    *
    * @generated from field: repeated string features = 1;
    */

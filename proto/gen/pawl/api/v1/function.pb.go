@@ -1678,7 +1678,7 @@ func (*ListFeaturesRequest) Descriptor() ([]byte, []int) {
 type ListFeaturesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Any of builds, checkpoints, compensation_selection, inline_steps, interaction, repairs,
-	// request_context, rerun_result, skipped_time, step_defaults, task_logs, tools and triggers.
+	// request_context, rerun_all_later, rerun_result, skipped_time, step_defaults, task_logs, tools and triggers.
 	Features      []string `protobuf:"bytes,1,rep,name=features,proto3" json:"features,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
