@@ -145,7 +145,7 @@ func HoldsOnlyEarlierRounds(s *state.State, e *state.Execution) bool {
 func RestartLastRoundAdvice(s *state.State, e *state.Execution) string {
 	if s.Since(command.CompensationSelection) {
 		return command.Join("to make them final and repeat only the last round, run `pawl execution compensate ", e.ID.String(), " --dismiss NUMBERS` ",
-			ListNumbersAdvice, " and `pawl execution restart ", e.ID.String(), "`")
+			ListNumbersAdvice, " and `pawl execution restart ", e.ID.String(), "` (if its dry run warns of lost messages, use the rerun that it names instead)")
 	}
 	return command.Join("to make them final and repeat only the last round, run `pawl execution compensate ", e.ID.String(),
 		" --discard-earlier-rounds` and `pawl execution restart ", e.ID.String(), "`")
