@@ -56,7 +56,8 @@ func (l *spanLedger) check(t testing.TB, s *state.State, out, other *state.Appli
 		if !g.Context.Sampled || s.ExecOf(task).IsFunctionTask(task) {
 			continue
 		}
-		if before, ok := l.leases[g.Task]; ok && before != g.Context {
+		unused := task.RareState().Returns == task.Polls-1 // No worker has begun the attempt, so no span has the earlier context as its parent.
+		if before, ok := l.leases[g.Task]; ok && !unused && before != g.Context {
 			t.Fatalf("index %d: task %s has the context %+v, and had %+v", s.Index, g.Task, g.Context, before)
 		}
 		l.leases[g.Task] = g.Context

@@ -92,6 +92,8 @@ type Task struct {
 	lost     bool  // its short lease has expired
 	short    int64 // milliseconds of its last lease, if that was a short one
 
+	firstLease bool // the newest lease has set start
+
 	scheduled, first, start, updated int64 // milliseconds, 0 is never
 	delay, callback                  int64 // seconds
 	ready                            int64 // when it may be polled

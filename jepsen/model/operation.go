@@ -152,7 +152,7 @@ func (w *World) PollWith(key string, r LeaseRequest) error {
 		return fmt.Errorf("record %s is not to be polled: %w", key, ErrRefused)
 	}
 	t.Status, t.callback, t.updated, t.polled = "IN_PROGRESS", 0, w.Now, true
-	if t.start == 0 {
+	if t.firstLease = t.start == 0; t.firstLease {
 		t.start = w.Now
 	}
 	written, _ := w.registered(t.step)
@@ -200,6 +200,9 @@ func (w *World) Return(key string) error {
 	t, err := w.held(key)
 	if err == nil {
 		t.Status, t.updated = "SCHEDULED", w.Now
+		if t.firstLease { // The step has not begun, so its timeout counts from the next lease.
+			t.start = 0
+		}
 		t.exec.later()
 		w.settle()
 	}

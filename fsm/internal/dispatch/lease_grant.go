@@ -52,7 +52,7 @@ func StartLease(s *state.State, e *state.Execution, t *state.Task, o command.Off
 	t.Lease, t.Last, t.Holder = lease, lease, o.Slot
 	t.Place, t.Status = state.PlaceLeased, types.TaskStatusInProgress
 	first := t.Start == 0
-	if first {
+	if first || onlyReturned(t) {
 		t.Start = s.Now
 	}
 	t.Updated = s.Now

@@ -47,7 +47,7 @@ func Deadlines(s *state.State, t *state.Task, n *def.Node, tt *def.TaskType) (li
 	if tt.TotalTimeout > 0 && enforced {
 		add(command.AddSeconds(t.FirstScheduled, tt.TotalTimeout), DueTotal)
 	}
-	if tt.Timeout > 0 && enforced && t.Start != 0 { // also while it waits to be called back
+	if tt.Timeout > 0 && enforced && t.Start != 0 && !onlyReturned(t) { // also while it waits to be called back
 		add(command.AddSeconds(t.Start, tt.Timeout+timeoutExtension(t)), DueAttempt)
 	}
 	if t.Job != state.JobNone {

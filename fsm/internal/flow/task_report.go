@@ -151,7 +151,7 @@ func called(s *state.State, t *state.Task, p state.Report) (command.Result, *com
 	return command.Result{Exec: t.ID.Exec, Task: t.ID}, nil
 }
 
-// ReturnLease gives back a lease that never reached its worker.
+// ReturnLease puts a task that its worker has not begun back into its queue, as the same attempt.
 func ReturnLease(s *state.State, c *command.ReturnLease) (command.Result, *command.Rejection) {
 	t, done, rej := dispatch.FencedTask(s, c.Task, c.Lease)
 	if rej != nil {
@@ -164,6 +164,7 @@ func ReturnLease(s *state.State, c *command.ReturnLease) (command.Result, *comma
 	if t.Grants > 0 {
 		t.Grants--
 	}
+	dispatch.NoteReturn(s, t)
 	TakeBackLease(s, t)
 	return command.Result{Exec: t.ID.Exec, Task: t.ID}, nil
 }

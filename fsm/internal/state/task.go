@@ -207,6 +207,7 @@ func (t *Task) Fields(f *store.Codec) {
 	t.workFields(f)
 	t.editedInputFields(f)
 	t.progressFields(f)
+	t.returnFields(f)
 }
 
 // Head is the fields that say which attempt at which step it is, and how it stands.

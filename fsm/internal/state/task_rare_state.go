@@ -21,6 +21,7 @@ type RareState struct {
 	// Compensation is the number of the compensation that this attempt or an earlier one has recorded.
 	Compensation uint32
 	Stalls       uint32 // see Task.Stalls
+	Returns      uint32 // the leases of this attempt that were returned before the step began
 	Spared       Sparing
 	// ExactTimeout means that the attempt's delay does not extend its timeout.
 	ExactTimeout bool
@@ -33,7 +34,7 @@ type RareState struct {
 // Empty reports whether no field is set.
 func (r *RareState) Empty() bool {
 	return !r.Lost && r.Edit == nil && r.Assigned == nil && r.Superseded == nil && r.Key == KeyOrigin{} && r.Items == nil && r.Limits == "" && r.Spared == Sparing{} &&
-		r.Compensation == 0 && r.Stalls == 0 && r.Parking == NoParking && !r.ExactTimeout && r.UnblockedAt == 0 && r.progress == nil && r.reservations == nil
+		r.Compensation == 0 && r.Stalls == 0 && r.Returns == 0 && r.Parking == NoParking && !r.ExactTimeout && r.UnblockedAt == 0 && r.progress == nil && r.reservations == nil
 }
 
 // RareState returns a copy of the task's rare state, or the zero value.
@@ -110,6 +111,15 @@ type InputEdit struct {
 func (x *InputEdit) fields(f *store.Codec) {
 	store.Num(f, 1, &x.Source)
 	store.Each(f, 2, &x.Baseline, store.Num)
+}
+
+func (t *Task) returnFields(f *store.Codec) {
+	if t.Rare == nil && f.Has(147) {
+		t.Rare = &RareState{}
+	}
+	if t.Rare != nil {
+		store.Num(f, 147, &t.Rare.Returns)
+	}
 }
 
 func (t *Task) editedInputFields(f *store.Codec) {

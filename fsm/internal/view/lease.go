@@ -5,7 +5,9 @@ import (
 	"slices"
 
 	"github.com/pawlhq/pawl/fsm/command"
+	"github.com/pawlhq/pawl/fsm/internal/build"
 	"github.com/pawlhq/pawl/fsm/internal/dispatch"
+	"github.com/pawlhq/pawl/fsm/internal/render"
 	"github.com/pawlhq/pawl/fsm/internal/state"
 	"github.com/pawlhq/pawl/fsm/types"
 )
@@ -75,6 +77,32 @@ func (v View) HeldElsewhere(node types.NodeID, boot uint32) iter.Seq[command.Lea
 			}
 		}
 	}
+}
+
+// LocalSteps returns the local steps that were leased under a function's lease and are still leased. Only the fields
+// Task, Lease, Ref and ResponseMillis are set. ok is false if the lease is known to have ended, or if its task is not a function.
+//
+//go:noinline
+func (v View) LocalSteps(id types.TaskID, lease command.Lease) (steps []command.Leased, ok bool) {
+	if v.of == nil || !v.HasSeen(lease) {
+		return nil, true
+	}
+	s := StateOf(v)
+	fn, ok := s.FindTask(id)
+	if !ok || fn.Lease != lease || !s.ExecOf(fn).IsFunctionTask(fn) {
+		return nil, false
+	}
+	e, first := s.ExecOf(fn), state.LeaseKey{Node: fn.Holder.Node, Boot: fn.Holder.Boot, Task: types.TaskID{Exec: id.Exec}}
+	for k := range s.Leases.From(first) {
+		if k.Node != first.Node || k.Boot != first.Boot || k.Task.Exec != id.Exec {
+			break
+		}
+		if t, _ := s.Tasks.Get(k.Task); t.Local && t.Holder == fn.Holder {
+			steps = append(steps, command.Leased{Task: t.ID, Lease: t.Lease, Ref: render.VisibleRef(s, t),
+				ResponseMillis: t.RenewalTime(build.TypeOfTask(s, t, s.NodeOf(e, t.Node)))})
+		}
+	}
+	return steps, true
 }
 
 // ShortLeases returns the short leases that were last renewed before a time. Only the fields Worker, Task and
