@@ -57,7 +57,7 @@ func (h *host) allLocked() []fsm.SlotGroup {
 		g := st.groupWithQueues()
 		g.Slots = make([]uint64, 0, len(st.open))
 		for n := range st.open {
-			if _, late := h.in.late[n]; !late {
+			if _, late := h.in.late[n]; !late && !st.halted {
 				g.Slots = append(g.Slots, n)
 			}
 		}
@@ -74,19 +74,22 @@ func (h *host) addedLocked() []fsm.SlotGroup {
 		if st.done || st.closing {
 			continue
 		}
-		g := fsm.SlotGroup{Stream: st.id, Once: st.once}
+		g := fsm.SlotGroup{Stream: st.group, Once: st.once}
 		if !st.told {
 			g = st.groupWithQueues()
 			st.told = true
 		}
-		g.Slots, st.unsent = st.unsent, nil
+		if !st.halted {
+			g.Slots = st.unsent
+		}
+		st.unsent = nil
 		added = append(added, g)
 	}
 	return added
 }
 
 func (st *stream) groupWithQueues() fsm.SlotGroup {
-	return fsm.SlotGroup{Stream: st.id, Worker: st.worker, Queues: st.queues, Once: st.once, Number: st.number, Owner: st.owner, Lease: st.lease,
+	return fsm.SlotGroup{Stream: st.group, Worker: st.worker, Queues: st.offered, Once: st.once, Number: st.number, Owner: st.owner, Lease: st.lease,
 		Functions: st.functions}
 }
 

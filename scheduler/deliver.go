@@ -107,7 +107,7 @@ func (h *host) noteLocked(l fsm.Leased) {
 	if l.Slot.N == 0 {
 		if l.Index == 0 {
 			h.out.full = true
-		} else if left := h.streams[fsm.StreamID(l.Index)]; left != nil {
+		} else if left := h.streamOfGroupLocked(fsm.StreamID(l.Index)); left != nil {
 			h.finishLocked(left)
 		}
 		return

@@ -67,6 +67,10 @@ type stream struct {
 	leases  map[fsm.TaskID]*holding
 
 	suspended *suspension // nil while the worker responds
+	condition condition
+	group     fsm.StreamID // the id by which the leader knows the stream; it changes with offered
+	offered   []fsm.Queue  // the queues that the leader knows
+	halted    bool         // all queues are blocked, so the open slots are not announced
 
 	// sink takes leases; a poll's has room for all its slots.
 	sink  chan fsm.Leased
@@ -145,6 +149,7 @@ func (h *host) park(ctx context.Context, sp fsm.SlotSpec) (*stream, error) {
 		id: h.lastStream, worker: sp.Worker, owner: sp.Owner, number: sp.Number, queues: append([]fsm.Queue(nil), sp.Queues...), once: sp.Once,
 		lease: sp.Lease, functions: sp.Functions, shared: sp.Shared, open: map[uint64]struct{}{}, leases: map[fsm.TaskID]*holding{},
 	}
+	st.group, st.offered = st.id, st.queues
 	if sp.Once {
 		st.sink = make(chan fsm.Leased, sp.Credit)
 	} else {
@@ -267,7 +272,7 @@ func (h *host) finishLocked(st *stream) {
 		st.stop()
 	}
 	if st.told && !st.closing {
-		h.out.closed = append(h.out.closed, st.id)
+		h.out.closed = append(h.out.closed, st.group)
 	}
 	h.withdrawSlotsLocked(st)
 	delete(h.streams, st.id)

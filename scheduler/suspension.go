@@ -43,13 +43,19 @@ func (h *host) suspend(id fsm.StreamID, seen time.Time) {
 	for _, l := range queued {
 		h.returnLocked(l)
 	}
-	st.suspended = &suspension{seen: seen, credit: len(st.open) + len(queued)}
+	st.suspended = &suspension{seen: seen, credit: h.dropOpenSlotsLocked(st) + len(queued)}
+	h.leaveDomainsLocked(st)
+	h.flushLocked()
+}
+
+// dropOpenSlotsLocked withdraws the free slots of a stream from this node and from the leader, and returns their number.
+func (h *host) dropOpenSlotsLocked(st *stream) int {
+	n := len(st.open)
 	h.out.drop = append(h.out.drop, slices.Sorted(maps.Keys(st.open))...)
 	h.withdrawSlotsLocked(st)
 	clear(st.open)
 	st.unsent = nil
-	h.leaveDomainsLocked(st)
-	h.flushLocked()
+	return n
 }
 
 func (h *host) resume(id fsm.StreamID) {

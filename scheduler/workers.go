@@ -29,6 +29,11 @@ type Worker struct {
 	Free   int           // free slots
 	Rate   float64       // tasks per second that were recently dispatched to the worker
 	Silent time.Duration // since its last poll ended, or its suspended stream last sent data; otherwise 0
+	// Blocked is how long the worker has been unable to start the tasks of BlockedQueues; 0 if it can start all tasks.
+	Blocked       time.Duration
+	BlockedQueues []fsm.Queue
+	// Overdue is the number of tasks that the worker still holds although their leases have ended.
+	Overdue int
 	// Functions and Shared are as in fsm.SlotSpec.
 	Functions []fsm.CallerID
 	Shared    []fsm.Queue
@@ -80,7 +85,11 @@ func (h *host) workers(now time.Time) map[string]*Worker {
 		}
 		w.Queues, w.Silent = append(w.Queues, st.queues...), min(w.Silent, silent)
 		w.Functions, w.Shared = append(w.Functions, st.functions...), append(w.Shared, st.shared...)
-		if !st.closing {
+		if c := st.condition; len(c.blocked) > 0 {
+			w.Blocked, w.BlockedQueues = max(w.Blocked, now.Sub(c.since), time.Millisecond), append(w.BlockedQueues, c.blocked...)
+		}
+		w.Overdue = max(w.Overdue, st.condition.overdue) // An earlier stream of the worker lists the same tasks.
+		if !st.closing && !st.halted {
 			w.Free += len(st.open)
 		}
 		if !st.once {

@@ -21,6 +21,10 @@ import (
 // machine is a cluster of one in memory: every command is an entry of its own, applied
 // at once. It also plays the scheduler: slots are offered in every entry.
 type machine struct {
+	// blocked and overdue are the last arguments of SetCondition. mu guards them.
+	blocked []fsm.Queue
+	overdue int
+
 	mu      sync.Mutex
 	state   fsm.Machine
 	views   []fsm.View // by index
@@ -244,6 +248,13 @@ func (m *machine) Resume(id fsm.StreamID) {
 		p.suspended = false
 		m.openLocked(p, p.withheld)
 	}
+}
+
+// SetCondition records the condition of a stream.
+func (m *machine) SetCondition(_ fsm.StreamID, blocked []fsm.Queue, _ time.Time, overdue int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.blocked, m.overdue = blocked, overdue
 }
 
 // Undelivered returns the leases in the channel of a stream.

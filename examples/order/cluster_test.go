@@ -255,9 +255,10 @@ func (c *cluster) Credit(id fsm.StreamID, n int) {
 func (c *cluster) Held(map[fsm.StreamID][]fsm.Lease, fsm.View) {}
 
 // The workers of these tests always respond.
-func (c *cluster) Suspend(fsm.StreamID, time.Time)       {}
-func (c *cluster) Resume(fsm.StreamID)                   {}
-func (c *cluster) Undelivered(fsm.StreamID) []fsm.Leased { return nil }
+func (c *cluster) Suspend(fsm.StreamID, time.Time)                        {}
+func (c *cluster) Resume(fsm.StreamID)                                    {}
+func (c *cluster) SetCondition(fsm.StreamID, []fsm.Queue, time.Time, int) {}
+func (c *cluster) Undelivered(fsm.StreamID) []fsm.Leased                  { return nil }
 
 // Linearizable gives the newest view.
 func (c *cluster) Linearizable(context.Context) (fsm.View, error) {

@@ -68,7 +68,7 @@ func (o overview) Workers(ctx context.Context) (all []transport.Worker, unreache
 		}
 		for _, w := range told[i] {
 			all = append(all, transport.Worker{Name: w.Name, Node: node, Queues: w.Queues, Polls: w.Polls, Free: w.Free, Rate: w.Rate, Silent: w.Silent,
-				Functions: w.Functions, Shared: w.Shared})
+				Blocked: w.Blocked, BlockedQueues: w.BlockedQueues, Overdue: w.Overdue, Functions: w.Functions, Shared: w.Shared})
 		}
 	}
 	return all, unreached
@@ -93,7 +93,7 @@ func (o overview) own() []scheduler.Worker {
 	})
 	for i, w := range all {
 		size += len(w.Name) + 8*len(w.Functions)
-		for _, q := range slices.Concat(w.Queues, w.Shared) {
+		for _, q := range slices.Concat(w.Queues, w.Shared, w.BlockedQueues) {
 			size += len(q)
 		}
 		if i == maxWorkers || size > maxWorkerBytes {

@@ -58,8 +58,7 @@ func check(ctx context.Context, nodes []*node, discovery bool) *Report {
 		r.versions(best)
 		r.upgrade(best, nodes)
 		r.clusterKeys(best, nodes)
-		r.workers(ctx, best)
-		r.waiting(ctx, best)
+		r.waiting(ctx, best, r.workers(ctx, best))
 		r.builds(ctx, best)
 		r.policies(ctx, best)
 		r.executions(ctx, best)
@@ -219,8 +218,8 @@ func (r *Report) versions(best *node) {
 	r.add(Warning, "", "nodes run different versions: "+strings.Join(list, "; "), "finish the rolling upgrade (docs/upgrades.md); new features are enabled once all nodes are upgraded")
 }
 
-// waiting adds findings for queues whose tasks no worker takes.
-func (r *Report) waiting(ctx context.Context, n *node) {
+// waiting adds findings for queues whose tasks no worker takes. The queues in blocked have a worker, which has its own finding.
+func (r *Report) waiting(ctx context.Context, n *node, blocked map[string]bool) {
 	all, err := queues(ctx, n)
 	if err != nil {
 		r.addUnchecked(n, "queues", err, "pawl queue list")
@@ -237,7 +236,7 @@ func (r *Report) waiting(ctx context.Context, n *node) {
 		case q.Paused:
 			r.add(Warning, "", fmt.Sprintf("queue %s is paused with %s waiting", q.Name, count(int(q.Ready), "task")),
 				"pawl queue resume "+q.Name+review)
-		case q.Leased == 0 && q.Permits != 0 && since > unserved:
+		case q.Leased == 0 && q.Permits != 0 && since > unserved && !blocked[q.Name]:
 			r.add(Warning, "", fmt.Sprintf("no worker is processing queue %s, which has %s waiting, the oldest for %s", q.Name, count(int(q.Ready), "task"), since),
 				"start a worker for "+q.Name)
 		}

@@ -163,6 +163,24 @@ func TestSilentWorkerIsAWarning(t *testing.T) {
 	expect(t, r, `warning : worker "frozen" has not responded for 5s, so it gets no tasks from mail`)
 }
 
+func TestStuckWorkerIsAWarningAndBusyWorkerIsAdvice(t *testing.T) {
+	r, queues := &Report{}, []string{"mail"}
+	for _, w := range []*apiv1.Worker{
+		{Name: "full", Leased: 4},
+		{Name: "computing", Leased: 1, BlockedMillis: 3_600_000, BlockedQueues: queues},
+		{Name: "late", Free: 3, Overdue: 1},
+		{Name: "blocked", Overdue: 1, BlockedMillis: 12_000, BlockedQueues: queues},
+		{Name: "exhausted", Overdue: 2},
+	} {
+		r.stuckWorker(w)
+	}
+	expect(t, r, `warning : worker "blocked" still holds 1 timed-out or canceled task, and has been blocked for 12s, so it gets no tasks from mail`,
+		`warning : worker "exhausted" still holds 2 timed-out or canceled tasks, and has no free slot`)
+	if len(r.Advice) != 2 || !strings.Contains(r.Advice[0].What, `"computing"`) || !strings.Contains(r.Advice[1].What, `"late"`) {
+		t.Errorf("got the advice %v, want it to name the workers computing and late", r.Advice)
+	}
+}
+
 func TestConnectionLimitIsReportedOnce(t *testing.T) {
 	r, err := &Report{}, connect.NewError(connect.CodeResourceExhausted, errors.New("see the setting max_connections"))
 	r.addUnchecked(&node{addr: "a"}, "queues", err, "pawl queue list")

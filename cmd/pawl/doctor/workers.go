@@ -16,8 +16,9 @@ import (
 // minSilence allows for the precision of the Date header. A node reports the current time for a responsive worker.
 const minSilence = 2 * time.Second
 
-// workers adds findings for the workers that are connected, but do not respond, and for steps that clash.
-func (r *Report) workers(ctx context.Context, n *node) {
+// workers adds findings for the workers that are connected, but do not respond or cannot start tasks, and for steps
+// that clash. It returns the queues that have a blocked worker.
+func (r *Report) workers(ctx context.Context, n *node) (blocked map[string]bool) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	ctx, call := connect.NewClientContext(ctx)
@@ -26,7 +27,7 @@ func (r *Report) workers(ctx context.Context, n *node) {
 		if connect.CodeOf(err) != connect.CodeUnimplemented { // An older version does not list workers.
 			r.addUnchecked(n, "workers", err, "pawl worker list")
 		}
-		return
+		return nil
 	}
 	now, err := http.ParseTime(call.ResponseHeader().Get("Date")) // The local clock may differ from the node's.
 	if err != nil {
@@ -34,6 +35,36 @@ func (r *Report) workers(ctx context.Context, n *node) {
 	}
 	r.silentWorkers(res.Workers, now)
 	r.stepClashes(res.Clashes)
+	blocked = map[string]bool{}
+	for _, w := range res.Workers {
+		r.stuckWorker(w)
+		for _, q := range w.BlockedQueues {
+			blocked[q] = true
+		}
+	}
+	return blocked
+}
+
+// stuckWorker names a worker that is blocked, or whose steps have outlived their leases. Either one alone is only advice,
+// because a long CPU-bound step blocks a healthy worker, and a step may end soon after its timeout.
+func (r *Report) stuckWorker(w *apiv1.Worker) {
+	const page = ": docs/workers.md#blocked-workers"
+	blocked := fmt.Sprintf("has been blocked for %s, so it gets no tasks from %s",
+		(time.Duration(w.BlockedMillis) * time.Millisecond).Round(time.Second), strings.Join(w.BlockedQueues, ", "))
+	overdue := "still holds " + count(int(w.Overdue), "timed-out or canceled task")
+	const restart = "restart the worker, and make its steps stop when they time out" + page
+	switch {
+	case w.BlockedMillis > 0 && w.Overdue > 0:
+		r.add(Warning, "", fmt.Sprintf("worker %q %s, and %s", w.Name, overdue, blocked), restart)
+	case w.Overdue > 0 && w.Free == 0 && w.Leased == 0:
+		r.add(Warning, "", fmt.Sprintf("worker %q %s, and has no free slot", w.Name, overdue), restart)
+	case w.BlockedMillis > 0:
+		r.Advice = append(r.Advice, Finding{Level: Advice, What: fmt.Sprintf("worker %q %s", w.Name, blocked),
+			Fix: "move blocking code off the event loop; if no long step explains the block, restart the worker" + page})
+	case w.Overdue > 0:
+		r.Advice = append(r.Advice, Finding{Level: Advice, What: fmt.Sprintf("worker %q %s", w.Name, overdue),
+			Fix: "if the steps do not end, or the worker starts no other tasks, restart it" + page})
+	}
 }
 
 func (r *Report) silentWorkers(all []*apiv1.Worker, now time.Time) {

@@ -48,6 +48,9 @@ type Parking interface {
 	// Suspend withdraws the slots of a stream whose worker was last heard at seen, and Resume reopens them.
 	Suspend(stream fsm.StreamID, seen time.Time)
 	Resume(stream fsm.StreamID)
+	// SetCondition stops dispatching from the blocked queues of a stream, until a later call omits them. since is the
+	// start of the block, and overdue counts the tasks that the worker still holds although their leases have ended.
+	SetCondition(stream fsm.StreamID, blocked []fsm.Queue, since time.Time, overdue int)
 	// Undelivered returns the leases of a stream that have not been received from its channel.
 	Undelivered(stream fsm.StreamID) []fsm.Leased
 	// Held tells which leases workers had when these streams of theirs began. Others that

@@ -208,6 +208,11 @@ func (g *Gate) Suspend(stream fsm.StreamID, seen time.Time) { g.parking.Suspend(
 // Resume implements Parking.
 func (g *Gate) Resume(stream fsm.StreamID) { g.parking.Resume(stream) }
 
+// SetCondition implements Parking.
+func (g *Gate) SetCondition(stream fsm.StreamID, blocked []fsm.Queue, since time.Time, overdue int) {
+	g.parking.SetCondition(stream, blocked, since, overdue)
+}
+
 // Undelivered implements Parking.
 func (g *Gate) Undelivered(stream fsm.StreamID) []fsm.Leased { return g.parking.Undelivered(stream) }
 

@@ -65,6 +65,11 @@ type Worker struct {
 	Free       int           // slots
 	Rate       float64       // tasks a second that it was handed lately
 	Silent     time.Duration // since its last poll ended, or its suspended stream last sent data; otherwise 0
+	// Blocked is how long the worker has been unable to start the tasks of BlockedQueues; 0 if it can start all tasks.
+	Blocked       time.Duration
+	BlockedQueues []fsm.Queue
+	// Overdue is the number of tasks that the worker still holds although their leases have ended.
+	Overdue int
 	// Functions and Shared are as in fsm.SlotSpec.
 	Functions []fsm.CallerID
 	Shared    []fsm.Queue

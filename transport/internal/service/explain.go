@@ -53,7 +53,7 @@ func (x *executions) Explain(ctx context.Context, req *apiv1.ExplainExecutionReq
 		Status: apiv1.Execution_Status(whole.Status), More: whole.More, Position: wire.Position(v).String(),
 	}
 	explainWakers(ctx, x.node, v, whole.Reasons)
-	explainWorkers(ctx, x.node, whole.Reasons)
+	explainWorkers(ctx, x.node, v, whole.Reasons)
 	for i := range whole.Reasons {
 		resp.Reasons = append(resp.Reasons, waitReason(&whole.Reasons[i]))
 	}
@@ -86,11 +86,11 @@ func waitReason(r *fsm.Reason) *apiv1.WaitReason {
 // workerLookupTime limits how long an unreachable node can delay an explanation.
 const workerLookupTime = 250 * time.Millisecond
 
-// explainWorkers corrects the reasons of tasks whose workers are connected, but do not respond or belong to another
-// program. State has no record of connections, so it reports that such a queue has no worker.
-func explainWorkers(ctx context.Context, n *node.Node, reasons []fsm.Reason) {
+// explainWorkers corrects the reasons of tasks whose workers are connected, but do not respond, are blocked or belong to
+// another program. State has no record of connections, so it reports that such a queue has no worker.
+func explainWorkers(ctx context.Context, n *node.Node, v fsm.View, reasons []fsm.Reason) {
 	queued := func(r fsm.Reason) bool { return r.Kind == fsm.WhyNoWorker || r.Kind == fsm.WhyBehind }
-	if n.Deps.Overview == nil || !slices.ContainsFunc(reasons, queued) {
+	if n.Deps.Overview == nil || !slices.ContainsFunc(reasons, func(r fsm.Reason) bool { return queued(r) || r.Kind == fsm.WhyLeased }) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, workerLookupTime)
@@ -98,10 +98,13 @@ func explainWorkers(ctx context.Context, n *node.Node, reasons []fsm.Reason) {
 	all, _ := n.Deps.Overview.Workers(ctx)
 	for i := range reasons {
 		r := &reasons[i]
+		if r.Kind == fsm.WhyLeased {
+			r.Text += describeBlockedHolder(all, v, r)
+		}
 		if !queued(*r) {
 			continue
 		}
-		switch text := cmp.Or(describeSilentWorker(all, r.Queue, r.Caller), describeMissingProgram(all, r)); {
+		switch text := cmp.Or(describeSilentWorker(all, r.Queue, r.Caller), describeBlockedWorker(all, r), describeMissingProgram(all, r)); {
 		case text == "":
 		case r.Kind == fsm.WhyNoWorker:
 			r.Text = text
@@ -109,6 +112,34 @@ func explainWorkers(ctx context.Context, n *node.Node, reasons []fsm.Reason) {
 			r.Text += " " + text
 		}
 	}
+}
+
+// describeBlockedHolder returns the sentence to append if the worker of a leased task is blocked, or "".
+func describeBlockedHolder(all []node.Worker, v fsm.View, r *fsm.Reason) string {
+	for _, w := range all {
+		if !slices.Contains(w.BlockedQueues, r.Queue) {
+			continue
+		}
+		if t, _ := v.Task(r.Task); t.Worker == w.Name {
+			return fmt.Sprintf(" The worker has been blocked for %s, by this task or by other code.", w.Blocked.Round(time.Second))
+		}
+	}
+	return ""
+}
+
+// describeBlockedWorker names a worker that cannot start a queued task. It returns "" if another worker can start it.
+func describeBlockedWorker(all []node.Worker, r *fsm.Reason) (text string) {
+	for _, w := range all {
+		switch {
+		case !slices.Contains(w.Queues, r.Queue), !w.MayRun(r.Caller), w.Polls && w.Silent > worker.PollerShown:
+		case slices.Contains(w.BlockedQueues, r.Queue):
+			text = fmt.Sprintf("Worker %q serves %q, but has been blocked for %s, so it gets no tasks. "+
+				"Wait for the code that blocks it, start another worker, or restart it.", w.Name, r.Queue, w.Blocked.Round(time.Second))
+		default:
+			return ""
+		}
+	}
+	return text
 }
 
 // describeMissingProgram explains why the workers of a queue do not receive an own step. It returns "" if one of them

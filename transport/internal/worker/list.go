@@ -42,6 +42,12 @@ func (w *Service) List(ctx context.Context, req *apiv1.ListWorkersRequest) (*api
 		for _, q := range x.Queues {
 			m.Queues = append(m.Queues, wire.ValidText(string(q)))
 		}
+		for _, q := range x.BlockedQueues {
+			m.BlockedQueues = append(m.BlockedQueues, wire.ValidText(string(q)))
+		}
+		slices.Sort(m.BlockedQueues)
+		m.BlockedQueues, m.BlockedMillis = slices.Compact(m.BlockedQueues), max(m.BlockedMillis, x.Blocked.Milliseconds())
+		m.Overdue = max(m.Overdue, int32(x.Overdue))
 		slices.Sort(m.Queues)
 		m.Queues, m.Free, m.Rate = slices.Compact(m.Queues), m.Free+int32(x.Free), m.Rate+x.Rate
 	}

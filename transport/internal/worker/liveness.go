@@ -2,6 +2,7 @@ package worker
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -35,6 +36,7 @@ type liveness struct {
 	silence   time.Duration
 	overdue   bool // a lease has reached its deadline during this silence
 	suspended bool
+	published condition
 }
 
 func checkHeartbeat(h *apiv1.Hello) error {
@@ -48,6 +50,7 @@ func checkHeartbeat(h *apiv1.Hello) error {
 func (ws *workStream) watchLiveness(ctx context.Context, h *apiv1.Hello) (stop func()) {
 	l := &liveness{ws: ws, activity: ctx.Value(wire.StreamActivityKey{}).(*wire.StreamActivity), seen: time.Now(),
 		heartbeat: time.Duration(h.HeartbeatMillis) * time.Millisecond, reconnects: h.ReturnOthers}
+	l.updateLeases()
 	ctx, cancel := context.WithCancel(ctx)
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
@@ -70,9 +73,8 @@ func (ws *workStream) watchLiveness(ctx context.Context, h *apiv1.Hello) (stop f
 
 func (l *liveness) check(ctx context.Context, now time.Time) {
 	ws := l.ws
-	if err := l.dropEndedLeases(); err != nil {
-		ws.node.Deps.Log.Debug("failed to check a worker's leases", "worker", ws.worker, "err", err)
-	}
+	l.updateLeases()
+	l.publishCondition()
 	alive, uploading := l.activity.Received.Swap(false), l.activity.Uploaded.Swap(false)
 	if alive {
 		l.seen = now
@@ -100,13 +102,21 @@ func (l *liveness) check(ctx context.Context, now time.Time) {
 	l.setSuspended(silent || l.overdue || ws.session.isStalled())
 }
 
-func (l *liveness) dropEndedLeases() (err error) {
-	defer fsm.CatchLost(&err)
-	leases := l.ws.session.all()
+// updateLeases compares the leases of the session with State.
+func (l *liveness) updateLeases() {
+	ws := l.ws
+	leases := ws.session.all()
 	if len(leases) == 0 {
-		return nil
+		return
 	}
-	v, _ := l.ws.node.Gate.Stale()
+	v, _ := ws.node.Gate.Stale()
+	if err := errors.Join(l.dropEndedLeases(v, leases), ws.session.adoptLocalSteps(v)); err != nil {
+		ws.node.Deps.Log.Debug("failed to check a worker's leases", "worker", ws.worker, "err", err)
+	}
+}
+
+func (l *liveness) dropEndedLeases(v fsm.View, leases []fsm.Extension) (err error) {
+	defer fsm.CatchLost(&err)
 	for _, x := range leases {
 		if !v.Runs(x.Task, x.Lease) {
 			l.ws.session.drop(x)

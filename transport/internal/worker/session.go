@@ -36,10 +36,15 @@ const (
 type workerSession struct {
 	heartbeats bool
 	assumed    time.Duration // replaces an unknown lease length
+	queues     []string
 
 	mu       sync.Mutex
 	leases   map[fsm.Extension]sessionLease
 	delivery delivery
+	// resumed has the functions from an earlier stream that have not advanced on this one, with their adopted local steps.
+	resumed   map[fsm.Extension][]fsm.Leased
+	ended     map[fsm.Lease]time.Time // when the node saw the end of a lease that the worker may still hold
+	condition condition
 }
 
 type sessionLease struct {
@@ -48,6 +53,8 @@ type sessionLease struct {
 	confirmed time.Time     // the grant, or the last renewal by the worker
 	response  uint64        // the number of the response that carries the lease; 0 if an earlier stream did
 	queued    time.Time     // when the lease was last seen in the scheduler's queue; zero once it is sent
+	// unreceived is set for an adopted local step until a response carries its receipt.
+	unreceived bool
 }
 
 // delivery tracks whether responses reach the worker.
@@ -61,13 +68,19 @@ type delivery struct {
 }
 
 func newWorkerSession(h *apiv1.Hello) *workerSession {
-	s := &workerSession{heartbeats: h.HeartbeatMillis > 0, assumed: assumedLease, leases: map[fsm.Extension]sessionLease{}}
+	s := &workerSession{heartbeats: h.HeartbeatMillis > 0, assumed: assumedLease, queues: h.Queues, leases: map[fsm.Extension]sessionLease{},
+		resumed: map[fsm.Extension][]fsm.Leased{}, ended: map[fsm.Lease]time.Time{}}
 	if h.LeaseMillis > 0 {
 		s.assumed = min(s.assumed, leaseLength(fsm.Millis(h.LeaseMillis)))
 	}
 	for _, held := range slices.Concat(h.Held, h.Local) {
 		if x, ok := validExtension(held.TaskId, held.Lease); ok && len(s.leases) < maxAdopted {
 			s.leases[x] = sessionLease{length: leaseLength(fsm.Millis(held.ResponseMillis)), confirmed: time.Now()}
+		}
+	}
+	for _, held := range h.Held {
+		if x, ok := validExtension(held.TaskId, held.Lease); ok && s.heartbeats { // Other workers do not list their local steps.
+			s.resumed[x] = nil
 		}
 	}
 	return s
@@ -79,13 +92,6 @@ func leaseLength(millis fsm.Millis) time.Duration {
 		return 0
 	}
 	return time.Duration(min(max(millis, fsm.MinShortLease), math.MaxInt32)) * time.Millisecond
-}
-
-// grantLocal records the local steps of an advance, whose response may have to wait for the writer.
-func (s *workerSession) grantLocal(a *reportAnswer) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.trackLocalLocked(a, unsent, time.Now())
 }
 
 // sending records a response before the writer sends it.
@@ -105,6 +111,12 @@ func (s *workerSession) sending(tasks []fsm.Leased, answers []reportAnswer, byte
 	}
 	for i := range answers {
 		s.trackLocalLocked(&answers[i], d.sent, now)
+		for _, x := range answers[i].unreceived {
+			if l, known := s.leases[x]; known {
+				l.response = d.sent
+				s.leases[x] = l
+			}
+		}
 	}
 }
 
@@ -122,12 +134,13 @@ func (s *workerSession) trackLocked(x fsm.Extension, millis fsm.Millis, response
 	if !known {
 		l.renewed, l.confirmed = now, now
 	}
-	l.length, l.response, l.queued = leaseLength(millis), response, time.Time{}
+	l.length, l.response, l.queued, l.unreceived = leaseLength(millis), response, time.Time{}, false
 	s.leases[x] = l
 }
 
-// received handles a message. A heartbeat removes the leases that the worker has received, but does not list.
-func (s *workerSession) received(msg *apiv1.WorkRequest) {
+// received handles a message. A heartbeat removes the leases that the worker has received, but does not list. The
+// result has the leases that can no longer reach the worker, and must return to their queues.
+func (s *workerSession) received(msg *apiv1.WorkRequest) (unreceived []fsm.Extension) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now, beat := time.Now(), msg.Heartbeat
@@ -135,14 +148,19 @@ func (s *workerSession) received(msg *apiv1.WorkRequest) {
 		s.delivery.since = now
 	}
 	if beat == nil {
-		return
+		return nil
 	}
 	s.delivery.acknowledge(beat.Received, now)
 	slices.Sort(beat.Leases)
 	maps.DeleteFunc(s.leases, func(x fsm.Extension, l sessionLease) bool {
-		_, held := slices.BinarySearch(beat.Leases, uint64(x.Lease))
-		return !held && l.response <= s.delivery.received
+		omitted := !isListed(beat, x.Lease) && l.response <= s.delivery.received
+		if omitted && l.unreceived {
+			unreceived = append(unreceived, x)
+		}
+		return omitted
 	})
+	s.updateConditionLocked(beat, now)
+	return unreceived
 }
 
 func (d *delivery) acknowledge(received uint64, now time.Time) {
@@ -167,7 +185,7 @@ func (s *workerSession) confirm(items []fsm.Extension) {
 				s.delivery.downloaded = time.Time{}
 			}
 			now := time.Now()
-			l.renewed, l.confirmed = now, now
+			l.renewed, l.confirmed, l.unreceived = now, now, false
 			s.leases[x] = l
 		}
 	}
@@ -177,6 +195,10 @@ func (s *workerSession) confirm(items []fsm.Extension) {
 func (s *workerSession) retryRenewal(x fsm.Extension) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.retryRenewalLocked(x)
+}
+
+func (s *workerSession) retryRenewalLocked(x fsm.Extension) {
 	if l, known := s.leases[x]; known {
 		l.renewed = time.Time{}
 		s.leases[x] = l
@@ -199,7 +221,7 @@ func (s *workerSession) takeLate(now time.Time, queued []fsm.Leased) (late []fsm
 			delete(s.leases, x)
 		case now.Sub(l.renewed) < length*lateRenewalPercent/100:
 		case s.delivery.stalled && l.response > s.delivery.received:
-		case !s.heartbeats && now.Sub(l.confirmed) > maxUnconfirmed:
+		case (!s.heartbeats || l.unreceived) && now.Sub(l.confirmed) > maxUnconfirmed:
 		default:
 			l.renewed = now
 			s.leases[x], late = l, append(late, x)
@@ -256,8 +278,12 @@ func (s *workerSession) all() []fsm.Extension {
 	return slices.Collect(maps.Keys(s.leases))
 }
 
+// drop stops renewing a lease that has ended.
 func (s *workerSession) drop(x fsm.Extension) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.leases, x)
+	if _, noted := s.ended[x.Lease]; s.heartbeats && !noted && len(s.ended) < maxAdopted {
+		s.ended[x.Lease] = time.Now()
+	}
 }

@@ -81,6 +81,8 @@ type reportAnswer struct {
 	// The execution and the receipts of an advance, which identify the leases of its local steps.
 	exec     fsm.ExecID
 	receipts []fsm.CallReceipt
+	// unreceived lists the local steps of a repeated advance whose receipts the worker will never get.
+	unreceived []fsm.Extension
 }
 
 // Work connects a worker until either side ends the stream.
@@ -174,7 +176,10 @@ func (ws *workStream) read(ctx context.Context, first *apiv1.WorkRequest) error 
 		if err := ws.report(ctx, msg.Reports); err != nil {
 			return err
 		}
-		if ws.session.received(msg); msg.Heartbeat != nil {
+		if err := checkBlock(msg.Heartbeat); err != nil {
+			return err
+		}
+		if ws.returnUnreceived(ctx, ws.session.received(msg)); msg.Heartbeat != nil {
 			ws.heartbeat.Store(true)
 			wire.Notify(ws.box.Wake)
 		}
@@ -236,7 +241,9 @@ func (ws *workStream) report(ctx context.Context, reports []*apiv1.Report) error
 			a := reportAnswer{call: call, at: out.Position, err: err}
 			if x := out.Result.Advance; x != nil && err == nil {
 				a.advance, a.exec, a.receipts = wire.AdvanceResult(out.Result.Exec, x), out.Result.Exec, x.Receipts
-				ws.session.grantLocal(&a)
+			}
+			if c, advances := body.(*fsm.AdvanceFunction); advances {
+				ws.session.advanced(c, &a)
 			}
 			ws.box.Put(a, true)
 		}

@@ -617,9 +617,9 @@ export interface DeleteVariableResponse { position?: string; }
 export interface ListWorkersRequest { clashes?: boolean; }
 export interface ListWorkersResponse { workers?: Worker[]; unreached?: string[]; clashes?: StepClash[]; }
 export interface StepClash { queue?: string; workers?: string[]; stepWorker?: string; unrestrictedTasks?: boolean; inWorkflow?: boolean; defaultsInCode?: boolean; }
-export interface Worker { name?: string; node?: string; queues?: string[]; polls?: boolean; free?: number; leased?: number; rate?: number; seen?: string; }
+export interface Worker { name?: string; node?: string; queues?: string[]; polls?: boolean; free?: number; leased?: number; rate?: number; seen?: string; blockedMillis?: string; blockedQueues?: string[]; overdue?: number; }
 export interface WorkRequest { hello?: Hello; credit?: number; reports?: Report[]; heartbeat?: Heartbeat; }
-export interface Heartbeat { received?: string; leases?: string[]; }
+export interface Heartbeat { received?: string; leases?: string[]; blockedMillis?: string; blockedQueues?: string[]; }
 export interface Hello { worker?: string; queues?: string[]; held?: HeldLease[]; returnOthers?: boolean; stream?: string; leaseMillis?: string; leaseOverrides?: boolean; functionProtocol?: number; heartbeatMillis?: string; local?: HeldLease[]; sharedSteps?: string[]; otherFunctions?: string[]; }
 export interface HeldLease { call?: string; taskId?: string; lease?: string; responseMillis?: string; }
 export interface Report { call?: string; taskId?: string; lease?: string; complete?: CompleteReport; fail?: FailReport; progress?: ProgressReport; extend?: ExtendReport; return?: ReturnReport; advance?: AdvanceReport; read?: ReadReport; }

@@ -221,6 +221,8 @@ func WorkerLines(workers []*apiv1.Worker, now time.Time) []string {
 			by := "stream"
 			if w.Polls {
 				by = "polls"
+			} else if w.BlockedMillis > 0 {
+				by = "blocked"
 			}
 			t.WideRow(cli.TextOrDash(w.Name != "", w.Name), w.Node, by, fmt.Sprint(w.Free), fmt.Sprint(w.Leased), fmt.Sprintf("%.1f", w.Rate),
 				cli.Elapsed(w.Seen, now), strings.Join(w.Queues, ","))

@@ -236,7 +236,14 @@ type Worker struct {
 	Rate float64 `protobuf:"fixed64,7,opt,name=rate,proto3" json:"rate,omitempty"`
 	// When the worker last had an open stream or poll. For a worker that has stopped responding, it is
 	// the time of its last data.
-	Seen          *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=seen,proto3" json:"seen,omitempty"`
+	Seen *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=seen,proto3" json:"seen,omitempty"`
+	// How long the worker has been unable to start tasks, as in Heartbeat; 0 if it is not blocked.
+	BlockedMillis int64 `protobuf:"varint,9,opt,name=blocked_millis,json=blockedMillis,proto3" json:"blocked_millis,omitempty"`
+	// The queues from which a blocked worker gets no tasks.
+	BlockedQueues []string `protobuf:"bytes,10,rep,name=blocked_queues,json=blockedQueues,proto3" json:"blocked_queues,omitempty"`
+	// The number of tasks that the worker still holds although their leases ended at least 5 seconds
+	// ago, such as steps that have timed out and not returned. Each may occupy a slot.
+	Overdue       int32 `protobuf:"varint,11,opt,name=overdue,proto3" json:"overdue,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -327,6 +334,27 @@ func (x *Worker) GetSeen() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *Worker) GetBlockedMillis() int64 {
+	if x != nil {
+		return x.BlockedMillis
+	}
+	return 0
+}
+
+func (x *Worker) GetBlockedQueues() []string {
+	if x != nil {
+		return x.BlockedQueues
+	}
+	return nil
+}
+
+func (x *Worker) GetOverdue() int32 {
+	if x != nil {
+		return x.Overdue
+	}
+	return 0
+}
+
 type WorkRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// In the first message only.
@@ -407,7 +435,12 @@ type Heartbeat struct {
 	Received uint64 `protobuf:"varint,1,opt,name=received,proto3" json:"received,omitempty"`
 	// All leases that the worker holds, including those whose result is not acknowledged. The node
 	// stops renewing the other leases from those responses and from earlier streams.
-	Leases        []uint64 `protobuf:"varint,2,rep,packed,name=leases,proto3" json:"leases,omitempty"`
+	Leases []uint64 `protobuf:"varint,2,rep,packed,name=leases,proto3" json:"leases,omitempty"`
+	// How long the worker has been unable to start tasks, for example because its event loop is
+	// blocked; 0 if it can start them. Meanwhile the node dispatches no tasks from blocked_queues.
+	BlockedMillis int64 `protobuf:"varint,3,opt,name=blocked_millis,json=blockedMillis,proto3" json:"blocked_millis,omitempty"`
+	// The queues that the block affects; at most 256. An empty list means all queues of the stream.
+	BlockedQueues []string `protobuf:"bytes,4,rep,name=blocked_queues,json=blockedQueues,proto3" json:"blocked_queues,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -452,6 +485,20 @@ func (x *Heartbeat) GetReceived() uint64 {
 func (x *Heartbeat) GetLeases() []uint64 {
 	if x != nil {
 		return x.Leases
+	}
+	return nil
+}
+
+func (x *Heartbeat) GetBlockedMillis() int64 {
+	if x != nil {
+		return x.BlockedMillis
+	}
+	return 0
+}
+
+func (x *Heartbeat) GetBlockedQueues() []string {
+	if x != nil {
+		return x.BlockedQueues
 	}
 	return nil
 }
@@ -1098,8 +1145,8 @@ func (*ExtendReport) Descriptor() ([]byte, []int) {
 	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{12}
 }
 
-// ReturnReport returns a task that the worker has not started. The task keeps its place in the
-// queue.
+// ReturnReport returns a task that the worker has not started, and will never start under this
+// lease. The task keeps its place in the queue, and uses no attempt.
 type ReturnReport struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1345,7 +1392,7 @@ const file_pawl_api_v1_worker_proto_rawDesc = "" +
 	"\x12unrestricted_tasks\x18\x04 \x01(\bR\x11unrestrictedTasks\x12\x1f\n" +
 	"\vin_workflow\x18\x05 \x01(\bR\n" +
 	"inWorkflow\x12(\n" +
-	"\x10defaults_in_code\x18\x06 \x01(\bR\x0edefaultsInCode\"\xce\x01\n" +
+	"\x10defaults_in_code\x18\x06 \x01(\bR\x0edefaultsInCode\"\xb6\x02\n" +
 	"\x06Worker\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x16\n" +
@@ -1354,15 +1401,21 @@ const file_pawl_api_v1_worker_proto_rawDesc = "" +
 	"\x04free\x18\x05 \x01(\x05R\x04free\x12\x16\n" +
 	"\x06leased\x18\x06 \x01(\x05R\x06leased\x12\x12\n" +
 	"\x04rate\x18\a \x01(\x01R\x04rate\x12.\n" +
-	"\x04seen\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\x04seen\"\xb4\x01\n" +
+	"\x04seen\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\x04seen\x12%\n" +
+	"\x0eblocked_millis\x18\t \x01(\x03R\rblockedMillis\x12%\n" +
+	"\x0eblocked_queues\x18\n" +
+	" \x03(\tR\rblockedQueues\x12\x18\n" +
+	"\aoverdue\x18\v \x01(\x05R\aoverdue\"\xb4\x01\n" +
 	"\vWorkRequest\x12(\n" +
 	"\x05hello\x18\x01 \x01(\v2\x12.pawl.api.v1.HelloR\x05hello\x12\x16\n" +
 	"\x06credit\x18\x02 \x01(\x05R\x06credit\x12-\n" +
 	"\areports\x18\x03 \x03(\v2\x13.pawl.api.v1.ReportR\areports\x124\n" +
-	"\theartbeat\x18\x04 \x01(\v2\x16.pawl.api.v1.HeartbeatR\theartbeat\"?\n" +
+	"\theartbeat\x18\x04 \x01(\v2\x16.pawl.api.v1.HeartbeatR\theartbeat\"\x8d\x01\n" +
 	"\tHeartbeat\x12\x1a\n" +
 	"\breceived\x18\x01 \x01(\x04R\breceived\x12\x16\n" +
-	"\x06leases\x18\x02 \x03(\x04R\x06leases\"\xbe\x03\n" +
+	"\x06leases\x18\x02 \x03(\x04R\x06leases\x12%\n" +
+	"\x0eblocked_millis\x18\x03 \x01(\x03R\rblockedMillis\x12%\n" +
+	"\x0eblocked_queues\x18\x04 \x03(\tR\rblockedQueues\"\xbe\x03\n" +
 	"\x05Hello\x12\x16\n" +
 	"\x06worker\x18\x01 \x01(\tR\x06worker\x12\x16\n" +
 	"\x06queues\x18\x02 \x03(\tR\x06queues\x12*\n" +

@@ -42,7 +42,7 @@ class StepClash(_message.Message):
     def __init__(self, queue: _Optional[str] = ..., workers: _Optional[_Iterable[str]] = ..., step_worker: _Optional[str] = ..., unrestricted_tasks: bool = ..., in_workflow: bool = ..., defaults_in_code: bool = ...) -> None: ...
 
 class Worker(_message.Message):
-    __slots__ = ("name", "node", "queues", "polls", "free", "leased", "rate", "seen")
+    __slots__ = ("name", "node", "queues", "polls", "free", "leased", "rate", "seen", "blocked_millis", "blocked_queues", "overdue")
     NAME_FIELD_NUMBER: _ClassVar[int]
     NODE_FIELD_NUMBER: _ClassVar[int]
     QUEUES_FIELD_NUMBER: _ClassVar[int]
@@ -51,6 +51,9 @@ class Worker(_message.Message):
     LEASED_FIELD_NUMBER: _ClassVar[int]
     RATE_FIELD_NUMBER: _ClassVar[int]
     SEEN_FIELD_NUMBER: _ClassVar[int]
+    BLOCKED_MILLIS_FIELD_NUMBER: _ClassVar[int]
+    BLOCKED_QUEUES_FIELD_NUMBER: _ClassVar[int]
+    OVERDUE_FIELD_NUMBER: _ClassVar[int]
     name: str
     node: str
     queues: _containers.RepeatedScalarFieldContainer[str]
@@ -59,7 +62,10 @@ class Worker(_message.Message):
     leased: int
     rate: float
     seen: _timestamp_pb2.Timestamp
-    def __init__(self, name: _Optional[str] = ..., node: _Optional[str] = ..., queues: _Optional[_Iterable[str]] = ..., polls: bool = ..., free: _Optional[int] = ..., leased: _Optional[int] = ..., rate: _Optional[float] = ..., seen: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+    blocked_millis: int
+    blocked_queues: _containers.RepeatedScalarFieldContainer[str]
+    overdue: int
+    def __init__(self, name: _Optional[str] = ..., node: _Optional[str] = ..., queues: _Optional[_Iterable[str]] = ..., polls: bool = ..., free: _Optional[int] = ..., leased: _Optional[int] = ..., rate: _Optional[float] = ..., seen: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., blocked_millis: _Optional[int] = ..., blocked_queues: _Optional[_Iterable[str]] = ..., overdue: _Optional[int] = ...) -> None: ...
 
 class WorkRequest(_message.Message):
     __slots__ = ("hello", "credit", "reports", "heartbeat")
@@ -74,12 +80,16 @@ class WorkRequest(_message.Message):
     def __init__(self, hello: _Optional[_Union[Hello, _Mapping]] = ..., credit: _Optional[int] = ..., reports: _Optional[_Iterable[_Union[Report, _Mapping]]] = ..., heartbeat: _Optional[_Union[Heartbeat, _Mapping]] = ...) -> None: ...
 
 class Heartbeat(_message.Message):
-    __slots__ = ("received", "leases")
+    __slots__ = ("received", "leases", "blocked_millis", "blocked_queues")
     RECEIVED_FIELD_NUMBER: _ClassVar[int]
     LEASES_FIELD_NUMBER: _ClassVar[int]
+    BLOCKED_MILLIS_FIELD_NUMBER: _ClassVar[int]
+    BLOCKED_QUEUES_FIELD_NUMBER: _ClassVar[int]
     received: int
     leases: _containers.RepeatedScalarFieldContainer[int]
-    def __init__(self, received: _Optional[int] = ..., leases: _Optional[_Iterable[int]] = ...) -> None: ...
+    blocked_millis: int
+    blocked_queues: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, received: _Optional[int] = ..., leases: _Optional[_Iterable[int]] = ..., blocked_millis: _Optional[int] = ..., blocked_queues: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Hello(_message.Message):
     __slots__ = ("worker", "queues", "held", "return_others", "stream", "lease_millis", "lease_overrides", "function_protocol", "heartbeat_millis", "local", "shared_steps", "other_functions")
