@@ -81,7 +81,7 @@ func TestTaskStartsAfterAFreezeOnlyIfItsLeaseIsValid(t *testing.T) {
 		bubble(t, func(t *testing.T) {
 			l := newLane(NewWorker(&Client{log: slog.Default()}), 1)
 			l.add(&handler{name: "pay", run: func(context.Context, *apiv1.LeasedTask) (string, error) { return "{}", nil }}, "")
-			l.watchForFreezes()()
+			l.watch()()
 			pass(time.Minute) // The lane does not run meanwhile.
 			l.begin(&apiv1.LeasedTask{TaskId: "t", Type: "pay", ResponseMillis: 15_000})
 			synctest.Wait()

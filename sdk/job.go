@@ -33,6 +33,7 @@ type job struct {
 	checkpointed    bool // the handler has changed its checkpoint; set when it returns
 
 	// Guarded by the mutex of the lane.
+	received  time.Time     // when a dispatched task arrived
 	extending bool          // a renewal is unanswered
 	due       time.Time     // of the next renewal
 	run       *functionRun  // set when a function has started

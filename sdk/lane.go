@@ -105,7 +105,7 @@ func (l *lane) add(h *handler, domain string) {
 
 // run serves until ctx ends and drains then.
 func (l *lane) run(ctx context.Context) error {
-	defer l.watchForFreezes()()
+	defer l.watch()()
 	err := l.keep(ctx)
 	l.leave()
 	if l.worker.killed.Load() {

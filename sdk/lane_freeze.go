@@ -29,14 +29,16 @@ func (d *freezeDetector) check(now time.Time) bool {
 	return now.Before(d.thawed)
 }
 
-// watchForFreezes updates the lane's detector until stop is called.
-func (l *lane) watchForFreezes() (stop func()) {
+// watch updates the lane's freeze detector and limits the wait in its backlog, until stop is called.
+func (l *lane) watch() (stop func()) {
 	done, ticker := make(chan struct{}), time.NewTicker(freezeTick)
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
 		for {
 			l.mu.Lock()
-			l.freeze.check(time.Now())
+			now := time.Now()
+			l.freeze.check(now)
+			l.returnBacklogLocked(now)
 			l.mu.Unlock()
 			select {
 			case <-ticker.C:

@@ -13,6 +13,9 @@ import (
 // renewals share messages and commits.
 const renewalSlack = 8
 
+// maxBacklogTime is how long a task may wait for a slot. The steps in the slots may never end, and another worker may be idle.
+const maxBacklogTime = 3 * time.Second
+
 // begin runs a task that has arrived, or returns it. Local steps may have taken the slot for which the
 // node had credit; the task then waits in the backlog.
 func (l *lane) begin(t *apiv1.LeasedTask) {
@@ -25,13 +28,25 @@ func (l *lane) begin(t *apiv1.LeasedTask) {
 		l.returnLocked(j)
 		return
 	}
-	l.holdLocked(j, time.Now())
+	j.received = time.Now()
+	l.holdLocked(j, j.received)
 	if l.freeSlotsLocked() <= 0 {
 		l.backlog = append(l.backlog, j)
 		return
 	}
 	l.busy++
 	l.startLocked(j)
+}
+
+// returnBacklogLocked returns the tasks that have waited too long for a slot. They have not begun, so they use no attempt.
+func (l *lane) returnBacklogLocked(now time.Time) {
+	for len(l.backlog) > 0 && now.Sub(l.backlog[0].received) >= maxBacklogTime {
+		j := l.backlog[0]
+		l.backlog[0], l.backlog = nil, l.backlog[1:]
+		delete(l.jobs, j)
+		j.cancel(nil)
+		l.returnLocked(j)
+	}
 }
 
 func (l *lane) returnLocked(j *job) {

@@ -89,3 +89,34 @@ func TestKilledWorkerReportsNothing(t *testing.T) {
 		}
 	})
 }
+
+func TestTaskThatGetsNoSlotReturnsAndNeverStarts(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		b := newBench(t, WithConcurrency(1))
+		release, started := make(chan struct{}), make(chan string, 2)
+		Handle(b.w, "slow", func(_ context.Context, task *Task[stock]) (stock, error) {
+			started <- task.ID
+			<-release
+			return stock{}, nil
+		})
+		b.run(t)
+		for _, id := range []string{"running", "waiting"} {
+			task := leasedTask(id, "slow", `{}`)
+			task.ResponseMillis = 60_000
+			b.hand(task)
+		}
+		pass(maxBacklogTime - freezeTick)
+		if got := b.saidAll(); len(got) > 0 {
+			t.Errorf("got the reports %q, want none yet", got)
+		}
+		pass(2 * freezeTick)
+		if got, want := b.saidAll(), []string{"waiting return"}; !slices.Equal(got, want) {
+			t.Errorf("got the reports %q, want %q", got, want)
+		}
+		close(release)
+		synctest.Wait()
+		if err := b.end(); err != nil || len(started) != 1 {
+			t.Errorf("got %d started tasks and the error %v, want 1 and none", len(started), err)
+		}
+	})
+}

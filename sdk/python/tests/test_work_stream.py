@@ -2,12 +2,13 @@
 
 import asyncio
 import time
+from collections.abc import Callable
 from contextlib import closing
 from types import SimpleNamespace
 
 import pytest
 
-from pawl._worker.job import Completion, Job, StepCode
+from pawl._worker.job import Completion, Job, StepCode, start_step
 from pawl._worker.work_stream import Options, WorkStream
 from pawl.api.v1.worker_pb2 import WorkRequest, WorkResponse
 
@@ -110,3 +111,37 @@ def test_a_local_step_whose_lease_may_have_expired_waits_for_a_renewal(
     rig.loop.advance(0)
     renewals = [report.task_id for request in rig.sent for report in request.reports]
     assert (rig.started, renewals) == (([job], []) if starts else ([], ["t7"]))
+
+
+def returned(rig: SimpleNamespace) -> list[str]:
+    return [report.task_id for request in rig.sent for report in request.reports if report.HasField("return")]
+
+
+def test_a_task_that_gets_no_slot_returns_and_never_starts(rig: SimpleNamespace) -> None:
+    rig.work.receive(dispatch(7))
+    rig.work.receive(dispatch(8))
+    for expected in [[]] * 6 + [["t8"]]:
+        rig.loop.advance(0.5)
+        assert returned(rig) == expected
+    rig.work.finish(rig.started[0], Completion("{}"))
+    rig.work.receive(WorkResponse(results=[{"call": call} for call in rig.work.pending]))
+    assert len(rig.started) == 1
+
+
+def test_a_step_that_gets_no_thread_returns_and_never_starts(
+    rig: SimpleNamespace, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    waiting: list[Callable[[], object]] = []
+    monkeypatch.setattr("pawl._worker.work_stream.start_step", start_step)
+    for module in "job", "handover":
+        monkeypatch.setattr(f"pawl._worker.{module}.run_in_thread", waiting.append)
+    monkeypatch.setattr("pawl._worker.job._prepare", lambda job, code: rig.started.append(job))
+    rig.work.receive(dispatch(7))
+    for _ in range(7):
+        rig.loop.advance(0.5)
+    heartbeat = rig.sent[-1].heartbeat
+    assert (returned(rig), heartbeat.blocked_millis, heartbeat.blocked_queues) == (["t7"], 3000, [])
+    for run in waiting:
+        run()
+    rig.loop.advance(0.5)
+    assert (rig.started, rig.sent[-1].heartbeat.blocked_millis) == ([], 0)

@@ -9,6 +9,7 @@ import { decode } from '../dist/esm/payload.js'
 import { Connection } from '../dist/esm/rpc/connection.js'
 import { resolveSettings } from '../dist/esm/rpc/settings.js'
 import { Catalog } from '../dist/esm/spec.js'
+import { Claims } from '../dist/esm/work-stream/claims.js'
 import { Dispatcher } from '../dist/esm/worker/dispatcher.js'
 import { Story } from './story.js'
 import { cluster, collect, gate, recorder, until, work } from './support.js'
@@ -168,17 +169,19 @@ test('after a pause of the process, a step starts only if its lease is confirmed
   const catalog = new Catalog([pawl.step('late', (n: number) => void started.push(n))])
   const commands: string[] = []
   const connection = new Connection(resolveSettings({ address }), () => {})
+  const claims = new Claims()
   const dispatcher = new Dispatcher(
     catalog,
     connection,
     { concurrency: 2, logger: recorder(), hooks: {}, middleware: [], resources: new Map() },
+    claims,
     (sent) => commands.push(...sent.commands.map((command) => command.type)),
   )
   t.after(() => (dispatcher.kill(), connection.close()))
   const later = performance.now() + 20_000
   t.mock.method(performance, 'now', () => later)
   const task = { taskId: '', executionId: '', lease: 1n, type: 'late', ref: '', retry: 0, idempotencyKey: '' }
-  for (const handle of [1, 2]) {
+  for (const handle of [claims.offer(0), claims.offer(1)]) {
     dispatcher.handle({
       type: 'task',
       task: { ...task, handle, input: `{"result":${handle}}`, replay: false, step: true },

@@ -27,6 +27,13 @@ export interface WorkStreamConfig {
   leaseOverrides: boolean
 }
 
+/** The workerData of the work stream thread. */
+export interface ThreadData {
+  config: WorkStreamConfig
+  /** The memory of the worker's Claims. */
+  claims: SharedArrayBuffer
+}
+
 export interface Registration {
   /** If it is set, the declarations are stored in this build, and take effect at its promotion. */
   build?: string
@@ -163,6 +170,8 @@ export type Command =
   | { type: 'release'; handle: number; verdict: Verdict | undefined; holdsSlot?: boolean }
   /** Checks at once whether a lease still exists. The response is a renewed or a lost event. */
   | { type: 'renew'; handle: number }
+  /** The response to a ping. */
+  | { type: 'pong' }
   /** The worker takes no more tasks. */
   | { type: 'leave' }
 
@@ -201,6 +210,10 @@ export type WorkStreamEvent =
   | { type: 'task'; task: Task }
   /** The response to a renew command, or to any renewal that has one of these flags. */
   | { type: 'renewed'; handle: number; cancelRequested: boolean; dropped: boolean }
+  /** The work stream has returned a task to its queue. It ignores further commands for the task. */
+  | { type: 'returned'; handle: number }
+  /** Asks the main thread to show that its event loop runs. */
+  | { type: 'ping' }
   /** The result of a step no longer needs its slot. */
   | { type: 'acknowledged' }
   /** The lease of a local step may have expired in transit. This event precedes the step's receipt. */

@@ -1,5 +1,5 @@
 // The entry point of the work stream thread. The thread owns the connection and renews the leases, so a
-// step that blocks the main thread's event loop loses neither its own lease nor that of another task.
+// step that blocks the main thread's event loop keeps its lease. It returns the tasks that cannot start meanwhile.
 import { parentPort, workerData } from 'node:worker_threads'
 import { messageOf } from '../errors.js'
 import { WorkerService, type WorkResponse } from '../gen/worker_pb.js'
@@ -7,10 +7,11 @@ import { Backoff, pause } from '../rpc/backoff.js'
 import { Connection } from '../rpc/connection.js'
 import { PawlError } from '../rpc/error.js'
 import { enableMillis } from '../rpc/features.js'
+import { Claims } from './claims.js'
 import { decodeWorkResponse } from './decoder.js'
 import { sendRegistration } from './registration.js'
 import { WorkStream } from './work-stream.js'
-import type { WorkStreamConfig, WorkStreamEvent } from './messages.js'
+import type { ThreadData, WorkStreamEvent } from './messages.js'
 import { type PackedCommand, packEvent, unpackCommand } from './packing.js'
 
 /** How long a node may take to answer the remaining reports after the work stream has closed its side. */
@@ -20,11 +21,11 @@ const credentialMillis = 300_000
 /** A stream that has lasted this long was accepted. A node sends no confirmation. */
 const acceptedMillis = 12_000
 
-const config = workerData as WorkStreamConfig
+const { config, claims } = workerData as ThreadData
 const post = (events: WorkStreamEvent[]) => parentPort?.postMessage(events.map(packEvent))
 const warn = (message: string) => post([{ type: 'warning', message }])
 const connection = new Connection(config.settings, warn)
-const workStream = new WorkStream(config, post)
+const workStream = new WorkStream(config, post, new Claims(claims))
 let registered = false
 let deniedAt: number | undefined
 let conflictAt: number | undefined

@@ -5,6 +5,8 @@ import type { LeasedTask } from '../gen/task_pb.js'
 import { type ReportResult, ReportSchema, type WorkRequestSchema, type WorkResponse } from '../gen/worker_pb.js'
 import { Backoff } from '../rpc/backoff.js'
 import { fromDetail } from '../rpc/error.js'
+import { Claims } from './claims.js'
+import { LoopMonitor } from './loop-monitor.js'
 import type {
   Advance,
   Command,
@@ -47,6 +49,17 @@ interface Lease {
   released: boolean
   /** The main thread waits for the response to this renewal, or to a later one. */
   awaitedRenewal?: bigint | undefined
+  /** The time since the lease arrived, counted in heartbeat intervals. */
+  age: number
+  /** This thread has returned the task. */
+  returned: boolean
+  /** The function of a local step. */
+  caller: Lease | undefined
+  /** An advance or a read is unanswered. */
+  requesting: boolean
+  /** The highest journal entry that a function has used, and the highest that the node has mentioned. */
+  known: number
+  entries: number
 }
 
 /** A report that the cluster has not answered finally. */
@@ -90,6 +103,7 @@ export class WorkStream {
    * commit can store the result and dispatch the next task. That task waits in the backlog for the acknowledgement.
    */
   private readonly uncredited = new Set<Report>()
+  private readonly loop = new LoopMonitor()
   private events: WorkStreamEvent[] = []
   private stream: RpcStream | undefined
   private lastHandle = 0
@@ -109,10 +123,13 @@ export class WorkStream {
   constructor(
     private readonly config: WorkStreamConfig,
     private readonly post: (events: WorkStreamEvent[]) => void,
+    private readonly claims = new Claims(),
   ) {
     setInterval(() => this.renewDue(), renewalCheckMillis)
     setInterval(() => {
       this.heartbeatDue = true
+      if (this.loop.tick(heartbeatMillis)) this.events.push({ type: 'ping' })
+      this.returnWaiting()
       this.flush()
     }, heartbeatMillis)
   }
@@ -145,7 +162,8 @@ export class WorkStream {
       hello: { ...hello, local, sharedSteps, functionProtocol: protocol, heartbeatMillis: BigInt(heartbeatMillis) },
       credit: this.credit,
     })
-    this.events.push({ type: this.streams === 1 ? 'ready' : 'stale' })
+    if (this.streams === 1) this.events.push({ type: 'ready' })
+    else this.markStale()
     this.flush()
   }
 
@@ -164,6 +182,7 @@ export class WorkStream {
   /** Handles a message of the main thread. */
   execute({ commands, capacity }: Commands): void {
     this.capacity = capacity
+    this.loop.heard()
     for (const command of commands) this.apply(command)
     this.flush()
   }
@@ -174,22 +193,59 @@ export class WorkStream {
     if (message.skippedMillis) this.events.push({ type: 'skipped', millis: Number(message.skippedMillis) })
     for (const result of message.results) this.answered(result)
     for (const { taskId, entries, calls } of message.journals) {
-      const handle = this.dispatched.get(taskId)?.handle
-      if (handle) this.events.push({ type: 'push', handle, page: { entries, calls, next: 0 } })
+      const lease = this.dispatched.get(taskId)
+      if (!lease) continue
+      lease.entries = Math.max(lease.entries, entries)
+      this.events.push({ type: 'push', handle: lease.handle, page: { entries, calls, next: 0 } })
     }
-    if (message.journalsDropped) this.events.push({ type: 'stale' })
+    if (message.journalsDropped) this.markStale()
     for (const task of message.tasks) this.accept(task)
     this.flush()
   }
 
+  /** Notifies the functions that they may have missed a result. */
+  private markStale(): void {
+    for (const lease of this.dispatched.values()) lease.entries = Math.max(lease.entries, lease.known + 1)
+    this.events.push({ type: 'stale' })
+  }
+
+  /**
+   * Returns the tasks that have waited too long to start. While the event loop is blocked, it also returns the loaded
+   * functions, except those that only wait for a running local step.
+   */
+  private returnWaiting(): void {
+    const { claims, loop } = this
+    const callers = new Set<Lease | undefined>()
+    for (const lease of this.leases.values()) {
+      if (lease.released) continue
+      lease.age += heartbeatMillis
+      const late = Math.max(lease.age - heartbeatMillis, loop.silentMillis) >= loop.patience(lease.taskId)
+      if (late && claims.takeUnstarted(lease.handle)) this.giveBack(lease)
+      else if (claims.isRunning(lease.handle)) callers.add(lease.caller)
+    }
+    if (!loop.blockedMillis) return
+    for (const lease of this.leases.values()) {
+      if (lease.released || lease.requesting || (callers.has(lease) && lease.entries <= lease.known)) continue
+      if (loop.silentMillis >= loop.patience(lease.taskId) && claims.takeResting(lease.handle)) this.giveBack(lease)
+    }
+  }
+
+  private giveBack(lease: Lease): void {
+    lease.released = lease.returned = true
+    this.loop.noteReturn(lease.taskId)
+    this.report(lease, { case: 'return', value: {} }, 0)
+    this.events.push({ type: 'returned', handle: lease.handle })
+  }
+
   private apply(command: Command): void {
+    if (command.type === 'pong') return
     if (command.type === 'leave') {
       this.leaving = true
       if (this.credit > 0) this.closeStream() // Credit cannot be revoked, but it ends with its stream.
       return
     }
     const lease = this.leases.get(command.handle)
-    if (!lease) {
+    if (!lease || lease.returned) {
       if (command.type === 'release' && command.holdsSlot) this.events.push({ type: 'acknowledged' })
       return
     }
@@ -197,6 +253,7 @@ export class WorkStream {
       this.advance(lease, command.advance)
     } else if (command.type === 'read') {
       const { from, aboveEntry, functionLease } = command
+      lease.requesting = true
       this.report(lease, { case: 'read', value: { from, aboveEntry, functionLease, protocol, orderedInbox: true } }, 0)
     } else if (command.type === 'renew') {
       lease.awaitedRenewal = this.renew(lease).call
@@ -212,6 +269,8 @@ export class WorkStream {
 
   private advance(lease: Lease, advance: Advance): void {
     const { known, done, calls, drops, interrupts, notes, partial, ending, rules, strict } = advance
+    lease.requesting = true
+    lease.known = known + (done ? 1 : 0)
     const step = done && this.leases.get(done.handle)
     const result = step && { taskId: step.taskId, lease: step.lease, output: done.output }
     let bytes = 3 * (done?.output.length ?? 0) + (ending ? payloadBytes(ending) : 0)
@@ -241,21 +300,37 @@ export class WorkStream {
     this.credit = Math.max(this.credit - 1, 0)
     this.received++
     this.listed++
-    const held = this.hold(task, performance.now(), false)
+    const held = this.hold(task, performance.now())
     this.dispatched.set(task.taskId, held)
     this.events.push({ type: 'task', task: taskOf(task, held.handle) })
   }
 
-  private hold(grant: { taskId: string; lease: bigint; responseMillis: bigint }, since: number, local: boolean): Lease {
+  private hold(grant: { taskId: string; lease: bigint; responseMillis: bigint }, since: number, caller?: Lease): Lease {
     const { taskId, lease } = grant
     const millis = Number(grant.responseMillis) || Infinity
-    const handle = ++this.lastHandle
-    const held = { handle, taskId, lease, millis, due: since + millis / 3, local, renewing: false, released: false }
+    const handle = (this.lastHandle = this.claims.offer(this.lastHandle))
+    const held = {
+      handle,
+      taskId,
+      lease,
+      millis,
+      due: since + millis / 3,
+      local: caller !== undefined,
+      renewing: false,
+      released: false,
+      age: 0,
+      returned: false,
+      caller,
+      requesting: false,
+      known: 0,
+      entries: 0,
+    }
     this.leases.set(handle, held)
     return held
   }
 
   private remove(lease: Lease): void {
+    this.claims.remove(lease.handle)
     if (!this.leases.delete(lease.handle) || lease.local) return
     this.listed--
     if (this.dispatched.get(lease.taskId) === lease) this.dispatched.delete(lease.taskId)
@@ -299,6 +374,7 @@ export class WorkStream {
     const request = what.case === 'advance' || what.case === 'read'
     if (error && !stale && mustRepeat(error)) return this.repeat(report, Number(error.retryAfterMillis))
     this.reports.delete(Number(call))
+    if (request) lease.requesting = false
     if (report.holdsSlot) this.events.push({ type: 'acknowledged' })
     if (what.case === 'extend') {
       lease.renewing = false
@@ -324,15 +400,17 @@ export class WorkStream {
 
   private advanced(report: Report, { calls, entries, released }: AdvanceResult): void {
     if (report.done) this.remove(report.done)
+    report.lease.entries = Math.max(report.lease.entries, entries)
     const receipts = calls.map((receipt): Receipt => {
       const { id, taskId, lease, idempotencyKey, traceparent } = receipt
       if (!taskId) return { id }
-      const { handle, millis } = this.hold(receipt, report.firstSent, true)
+      const { handle, millis } = this.hold(receipt, report.firstSent, report.lease)
       const age = performance.now() - report.firstSent
       if (age >= Math.min(millis, report.lease.millis)) this.events.push({ type: 'late', handle })
       return { id, local: { handle, taskId, lease, idempotencyKey, traceparent } }
     })
     this.events.push({ type: 'advanced', handle: report.lease.handle, entries, released, receipts })
+    if (released) this.remove(report.lease) // A blocked main thread would leave it listed, and therefore overdue.
   }
 
   /** Handles the response to a verdict. */
@@ -376,7 +454,7 @@ export class WorkStream {
   }
 
   private spareCredit(): number {
-    if (this.leaving) return 0
+    if (this.leaving || this.loop.blockedMillis) return 0
     const free = this.capacity - this.received - this.uncredited.size
     return Math.max(Math.min(free, maxBatch - this.listed) - this.credit, 0)
   }
@@ -404,7 +482,8 @@ export class WorkStream {
   private takeHeartbeat() {
     if (!this.heartbeatDue) return undefined
     this.heartbeatDue = false
-    return { received: BigInt(this.responses), leases: Array.from(this.leases.values(), ({ lease }) => lease) }
+    const leases = Array.from(this.leases.values(), ({ lease }) => lease)
+    return { received: BigInt(this.responses), leases, blockedMillis: BigInt(this.loop.blockedMillis) }
   }
 
   private takeBatch(): Request['reports'] {

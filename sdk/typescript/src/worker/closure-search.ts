@@ -97,10 +97,12 @@ export class ClosureSearch {
 
   private async read(from: number, functionLease?: bigint): Promise<Page> {
     const { step } = this
+    const { claims } = this.dispatcher
+    claims.rest(step.task.handle)
     this.dispatcher.send({ type: 'read', handle: step.task.handle, from, aboveEntry: 0, functionLease })
     const response = await new Promise<ReadResponse>((resolve) => (this.receive = resolve))
     this.receive = undefined
-    if (response.type === 'rejected' && response.stale) step.lose()
+    if (!claims.claim(step.task.handle) || (response.type === 'rejected' && response.stale)) step.lose()
     step.attempt.signal.throwIfAborted()
     if (response.type === 'page') return response.page
     if (response.code !== 'conflict') throw new MissingClosure(response.message)

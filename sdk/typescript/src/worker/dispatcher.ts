@@ -1,4 +1,5 @@
 import type { Activation } from '../activation.js'
+import type { Claims } from '../work-stream/claims.js'
 import {
   type Command,
   type Commands,
@@ -66,6 +67,8 @@ export class Dispatcher {
   readonly runningSteps = new Set<StepRun>()
   /** Counts the advances of functions and the outcomes of steps. */
   progress = 0
+  /** The functions whose code has begun a turn, and has not reached its next wait. */
+  readonly activeFunctions = new Set<FunctionRun>()
   private readonly runs = new Map<number, FunctionRun>()
   private readonly steps = new Map<number, StepRun>()
   /** Tasks that arrived after local steps had taken their slots. */
@@ -77,6 +80,8 @@ export class Dispatcher {
   private readonly pauses = new PauseDetector()
   /** Steps that start when a renewal has confirmed their lease. */
   private readonly unconfirmed = new Set<StepRun>()
+  /** Steps that start after the next flush, because they could block a function in the middle of its code. */
+  private readonly postponed: (() => void)[] = []
   /** The handles of local steps whose leases need such a confirmation. */
   private readonly late = new Set<number>()
   /** The keys of the warnings that warnOnce has logged. */
@@ -97,6 +102,7 @@ export class Dispatcher {
     readonly catalog: Catalog,
     readonly connection: Connection,
     readonly options: DispatcherOptions,
+    readonly claims: Claims,
     private readonly post: (commands: Commands) => void,
   ) {
     this.warn = warner(options.logger)
@@ -121,6 +127,10 @@ export class Dispatcher {
     } else if (event.type === 'acknowledged') {
       this.results--
       if (this.backlog.size > 0) this.release(0)
+    } else if (event.type === 'ping') {
+      this.send({ type: 'pong' })
+    } else if (event.type === 'returned') {
+      this.returned(event.handle)
     } else if (event.type === 'late') {
       this.late.add(event.handle)
     } else if (event.type === 'stale') {
@@ -247,8 +257,17 @@ export class Dispatcher {
   closed(run: FunctionRun, verdict: Verdict | undefined): void {
     this.runs.delete(run.task.handle)
     this.waiting.delete(run)
+    this.activeFunctions.delete(run)
     this.send({ type: 'release', handle: run.task.handle, verdict })
     this.setSlots(run, 0)
+  }
+
+  /** Drops a task that the work stream has returned to its queue. */
+  private returned(handle: number): void {
+    if (this.backlog.delete(handle)) this.flushSoon()
+    this.runs.get(handle)?.close()
+    this.loseStep(handle)
+    this.steps.get(handle)?.search?.receive?.({ type: 'rejected', handle, stale: true, code: '', message: '' })
   }
 
   /** Hands back the steps that were leased to a function which has been unloaded since. */
@@ -288,6 +307,7 @@ export class Dispatcher {
       const mock = this.options.hooks.mocks?.get(task.type)
       const run = new FunctionRun(this, task, mock ? { ...target, body: mock } : target)
       this.runs.set(task.handle, run)
+      this.claims.rest(task.handle)
       scope.run(undefined, () => run.start())
       this.schedule(run)
     }
@@ -296,12 +316,22 @@ export class Dispatcher {
   private startStep(step: StepRun, confirmed = false): void {
     const { handle } = step.task
     this.steps.set(handle, step)
-    // The step may block, so the other events of this message are handled first.
-    queueMicrotask(() => {
+    const begin = () => {
       if (this.killed) return
+      if (!this.claims.claim(handle)) {
+        step.lose()
+        return this.stepEnded(step, handBack)
+      }
       if (confirmed || !(this.late.delete(handle) || this.pauses.recentlyPaused())) return step.start()
+      this.claims.rest(handle)
       this.unconfirmed.add(step)
       this.send({ type: 'renew', handle })
+    }
+    // The step may block, so the other events of this message are handled first.
+    queueMicrotask(() => {
+      if (!this.ticking && this.activeFunctions.size + this.postponed.length === 0) return begin()
+      this.postponed.push(begin)
+      this.flushSoon()
     })
   }
 
@@ -333,6 +363,7 @@ export class Dispatcher {
     const capacity = this.received + this.options.concurrency - this.busy - this.backlog.size
     this.flushing = false
     this.commands = []
+    for (const begin of this.postponed.splice(0)) queueMicrotask(begin)
     if (this.killed || (commands.length === 0 && capacity === this.sentCapacity)) return
     this.sentCapacity = capacity
     this.post({ commands, capacity })

@@ -156,9 +156,7 @@ export class FunctionRun {
     if (waiting) return
     if (this.triedToSuspend) return this.close(handBack)
     if (code.fault !== undefined || code.outbox.pending || (this.unchecked && !this.done)) return this.decide(code)
-    this.running = true
-    code.run((ran) => {
-      this.running = false
+    this.runCode(code, (ran) => {
       this.keep ??= this.keepMillis()
       if (ran) {
         this.idleSince = undefined
@@ -170,6 +168,20 @@ export class FunctionRun {
       this.decide(code)
       if (this.lost || this.pushes.length + this.ended.length > 0) this.wake()
     })
+  }
+
+  /** Runs the code until it waits. The function keeps its lease meanwhile, because its own code may block the loop. */
+  private runCode(code: Activation, idle: (ran: boolean) => void, horizon?: number): void {
+    const { claims, activeFunctions } = this.dispatcher
+    if (!claims.claim(this.task.handle)) return // An event will close the function.
+    this.running = true
+    activeFunctions.add(this)
+    code.run((ran) => {
+      this.running = false
+      activeFunctions.delete(this)
+      claims.rest(this.task.handle)
+      idle(ran)
+    }, horizon)
   }
 
   /**
@@ -418,13 +430,12 @@ export class FunctionRun {
     if (!earlier) return
     // Replay up to the point at which the earlier run was unloaded, and compare the two runs.
     this.earlier = undefined
-    this.running = true
-    code.run(() => {
-      this.running = false
+    const compare = () => {
       const problem = code.fault ?? (trace ? difference(code, earlier) : undefined)
       if (problem && trace) this.stall(`the function is not deterministic: ${problem}`)
       else this.wake()
-    }, earlier.horizon)
+    }
+    this.runCode(code, compare, earlier.horizon)
   }
 
   private reload(code: Activation): void {

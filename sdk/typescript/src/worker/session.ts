@@ -4,7 +4,8 @@ import { warner } from '../log.js'
 import { Connection } from '../rpc/connection.js'
 import { PawlError } from '../rpc/error.js'
 import type { Catalog } from '../spec.js'
-import type { Commands, WorkStreamConfig } from '../work-stream/messages.js'
+import { Claims } from '../work-stream/claims.js'
+import type { Commands, ThreadData, WorkStreamConfig } from '../work-stream/messages.js'
 import { packCommand, type PackedEvent, unpackEvent } from '../work-stream/packing.js'
 import { threadSource } from '../work-stream/thread-source.js'
 import { Dispatcher, type DispatcherOptions } from './dispatcher.js'
@@ -28,9 +29,10 @@ export class WorkerSession {
     this.name = `${config.name}/${randomUUID().slice(0, 8)}`
     this.ready = new Promise((resolve) => (this.markReady = resolve))
     const connection = new Connection(config.settings, warner(options.logger))
-    this.thread = startThread({ ...config, name: this.name })
+    const claims = new Claims()
+    this.thread = startThread({ config: { ...config, name: this.name }, claims: claims.memory })
     const post = ({ capacity, commands }: Commands) => this.thread.postMessage([capacity, commands.map(packCommand)])
-    this.dispatcher = new Dispatcher(catalog, connection, options, post)
+    this.dispatcher = new Dispatcher(catalog, connection, options, claims, post)
     this.thread.on('error', (error) => this.closed || ended(error))
     this.thread.on('message', (events: PackedEvent[]) => {
       for (const event of events.map(unpackEvent)) {
@@ -53,7 +55,7 @@ export class WorkerSession {
   }
 }
 
-function startThread(workerData: WorkStreamConfig): Thread {
+function startThread(workerData: ThreadData): Thread {
   // The thread runs no user code, so it needs neither loaders nor preloaded modules.
   const env = { ...process.env, NODE_OPTIONS: process.env.NODE_OPTIONS?.match(/--use-\S+-ca/g)?.join(' ') ?? '' }
   // Turbopack would treat the first argument of a `new` expression as a file to bundle.

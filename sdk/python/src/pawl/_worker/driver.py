@@ -352,8 +352,10 @@ class Driver:
     def _local_candidates(self, machine: Machine) -> list[int]:
         """Returns the indexes of the sent calls that this worker could run as local steps."""
         served, closures, indexes = self._work_stream.steps, self._work_stream.options.reuse_closures, []
+        blocked = self._work_stream.handover.blocked_steps
         for index, call in enumerate(self._sent):
             runnable = call.kind == STEP and call.name in served and call.ref in machine.journal.open
+            runnable = runnable and call.name not in blocked
             if runnable and not (call.interrupted or call.domain or call.may_repeat) and (closures or not call.closure):
                 indexes.append(index)
         return indexes

@@ -22,7 +22,7 @@ from pawl._threads import run_in_thread
 from pawl._tracing import NO_TRACE, TraceContext, attach_trace
 from pawl._worker import middleware
 from pawl._worker.attempt import Attempt, current_attempt, mask_callback_urls
-from pawl.api.v1.worker_pb2 import FailReport, ProgressReport, Report
+from pawl.api.v1.worker_pb2 import FailReport, ProgressReport, Report, ReturnReport
 
 if TYPE_CHECKING:
     from pawl._worker.driver import Driver
@@ -39,7 +39,7 @@ class Completion:
 
 
 # The outcome of a task, as the worker reports it.
-Verdict = Completion | FailReport | ProgressReport
+Verdict = Completion | FailReport | ProgressReport | ReturnReport
 
 
 class _CodeMismatch(Terminal):
@@ -82,6 +82,7 @@ class Job:
     caller: Driver | None = None  # set for a local step
     driver: Driver | None = None  # set when a function has started
     renew_at: float = math.inf
+    waited: float = 0  # the seconds in the backlog, and in the wait for a thread or the event loop
     renewing: bool = False
     unconfirmed: bool = False  # The step starts when a renewal has confirmed its lease.
     lost: bool = False  # Nobody accepts the result.
@@ -95,6 +96,8 @@ class Job:
             report.complete.output = verdict.output
         elif isinstance(verdict, FailReport):
             report.fail.CopyFrom(verdict)
+        elif isinstance(verdict, ReturnReport):
+            getattr(report, "return").SetInParent()
         else:
             report.progress.CopyFrom(verdict)
         return report
@@ -115,7 +118,7 @@ class Job:
 
 
 def start_step(work_stream: WorkStream, job: Job, code: StepCode) -> None:
-    """Runs the body of a step, and then calls work_stream.finish on the I/O thread."""
+    """Runs the body of a step, and then calls work_stream.finish on the I/O thread, unless the job is taken back."""
     attempt, closure = job.attempt, job.attempt._closure
     attempt.step_domain, job.first_checkpoint = work_stream.options.step_domain, attempt._checkpoint
     work_stream.running_steps.add(job)
@@ -125,20 +128,24 @@ def start_step(work_stream: WorkStream, job: Job, code: StepCode) -> None:
         context = closure.context.copy()
         context.run(current_resources.set, work_stream.options.resources)
     if not (inspect.iscoroutinefunction(closure.body) if closure and code.inline else code.asynchronous):
+        work_stream.handover.offer(job, True)
         run_in_thread(functools.partial(context.run, _run, work_stream, job, code))
-    elif (mailbox := work_stream.step_loop()).loop.is_closed():
+    elif (mailbox := work_stream.handover.loop_for(attempt.step)).loop.is_closed():
         verdict = _failure(work_stream, job, RuntimeError("the worker's event loop is closed"))
         _conclude(work_stream, job, verdict, work_stream.engine.post)
     else:
+        work_stream.handover.offer(job, False)
         mailbox.post(context.run, _create_task, work_stream, job, code)
 
 
 def _run(work_stream: WorkStream, job: Job, code: StepCode) -> None:
+    if not work_stream.handover.claim(job):
+        return
     try:
         arguments = _prepare(job, code)
         if layers := work_stream.options.middleware:
             body = functools.partial(_call_body, work_stream, job, code, arguments)
-            value = middleware.run_sync(layers, body, work_stream.step_loop)
+            value = middleware.run_sync(layers, body, lambda: work_stream.handover.loop_for(job.attempt.step))
         else:
             value = _call_body(work_stream, job, code, arguments)
         verdict = _success(work_stream, job, code, value)
@@ -150,9 +157,9 @@ def _run(work_stream: WorkStream, job: Job, code: StepCode) -> None:
 def _call_body(work_stream: WorkStream, job: Job, code: StepCode, arguments: dict[str, Any]) -> Any:
     value = code.body(**arguments)
     if code.inline and inspect.isawaitable(value):
-        return _await_on(work_stream.step_loop().loop, job, value)
+        return _await_on(work_stream.handover.loop_for(job.attempt.step).loop, job, value)
     if isinstance(value, CoroutineType):  # A decorator hides an async def body.
-        return asyncio.run_coroutine_threadsafe(value, work_stream.step_loop().loop).result()
+        return asyncio.run_coroutine_threadsafe(value, work_stream.handover.loop_for(job.attempt.step).loop).result()
     return value
 
 
@@ -161,6 +168,8 @@ def _create_task(work_stream: WorkStream, job: Job, code: StepCode) -> None:
 
 
 async def _run_async(work_stream: WorkStream, job: Job, code: StepCode) -> None:
+    if not work_stream.handover.claim(job):
+        return
     try:
         job.task = asyncio.current_task()
         if job.attempt.stopping:

@@ -28,6 +28,7 @@ from pawl._transport.nodes import Backoff
 from pawl._worker.attempt import Attempt
 from pawl._worker.closure_lookup import ClosureLookup
 from pawl._worker.driver import Driver
+from pawl._worker.handover import RETURN_SECONDS, Handover
 from pawl._worker.job import Job, StepCode, Verdict, start_step
 from pawl._worker.middleware import Middleware
 from pawl._worker.replay_task import REPLAY_REF, ReplayTask
@@ -37,11 +38,13 @@ from pawl._worker.step_log import StepLog
 from pawl.api.v1.task_pb2 import LeasedTask
 from pawl.api.v1.worker_pb2 import (
     FailReport,
+    Heartbeat,
     HeldLease,
     Hello,
     ProgressReport,
     Report,
     ReportResult,
+    ReturnReport,
     WorkRequest,
     WorkResponse,
 )
@@ -123,8 +126,8 @@ class WorkStream:
         "_awake_at", "_backlog", "_busy", "_calls", "_credit", "_drivers", "_flushing", "_heartbeat", "_heartbeat_due",
         "_locals", "_queue", "_received", "_results", "_skipped_millis", "_streams", "_thawed_at", "_ticking",
         "_uncredited", "_verdicts", "_waiting", "channel", "connected", "declares", "drained", "engine", "functions",
-        "jobs", "killed", "leaving", "name", "options", "pending", "progress", "restart_worker", "running_steps",
-        "scheduler", "step_context", "step_log", "step_loop", "steps", "stream",
+        "handover", "jobs", "killed", "leaving", "name", "options", "pending", "progress", "restart_worker",
+        "running_steps", "scheduler", "step_context", "step_log", "steps", "stream",
     )  # fmt: skip
 
     def __init__(
@@ -136,7 +139,8 @@ class WorkStream:
         step_loop: Callable[[], Mailbox],
     ) -> None:
         self.channel, self.engine, self.options = channel, channel.engine, options
-        self.steps, self.functions, self.step_loop = steps, functions, step_loop
+        self.steps, self.functions = steps, functions
+        self.handover = Handover(step_loop, (name for name, code in steps.items() if code.asynchronous))
         self.name = f"{options.name}/{os.urandom(4).hex()}"  # Nodes identify the holder of a lease by this name.
         self.declares = declares(steps, functions.values())
         self.step_log = StepLog(self.engine)
@@ -274,7 +278,15 @@ class WorkStream:
             self._heartbeat_due = False
             request.heartbeat.received = self._received
             request.heartbeat.leases.extend(job.attempt.lease for job in self._held())
+            self._describe_block(request.heartbeat)
         return request.SerializeToString() + reports
+
+    def _describe_block(self, heartbeat: Heartbeat) -> None:
+        """A blocked event loop stops only the steps that need it. The code that blocks it may wait for other tasks."""
+        if seconds := self.handover.blocked_seconds:
+            heartbeat.blocked_millis = round(seconds * 1000)
+            if not self.handover.lacks_threads:
+                heartbeat.blocked_queues.extend(self.options.queues(self.handover.blocked_steps, ()))
 
     def _held(self) -> set[Job]:
         """Returns the jobs whose leases the node must keep alive, including those with an unacknowledged result."""
@@ -285,7 +297,18 @@ class WorkStream:
         self._heartbeat = self.engine.loop.call_later(_HEARTBEAT_SECONDS, self._beat)
         self._heartbeat_due = True
         self._recently_frozen()
+        self._return_unstarted()
         self._wake()
+
+    def _return_unstarted(self) -> None:
+        """Returns the tasks that have waited too long for a slot, a thread or the event loop."""
+        for job in self._backlog:
+            job.waited += _HEARTBEAT_SECONDS
+        while self._backlog and self._backlog[0].waited > RETURN_SECONDS:
+            self._return(self._backlog.popleft())
+        for job in self.handover.check(_HEARTBEAT_SECONDS):
+            self.running_steps.discard(job)
+            self.finish(job, ReturnReport())
 
     def _recently_frozen(self) -> bool:
         """Detects gaps in the running time of the process, during which the leases of received tasks may expire."""
@@ -480,9 +503,8 @@ class WorkStream:
             self._enqueue(self._renewal(job))
 
     def _return(self, job: Job) -> None:
-        report = Report(task_id=job.attempt.task_id, lease=job.attempt.lease)
-        getattr(report, "return").SetInParent()
-        self.send(job, report)
+        self.jobs.pop(job, None)
+        self.send(job, job.report(ReturnReport()))
 
     def _hold(self, job: Job, since: float) -> None:
         self.jobs[job] = None
@@ -599,9 +621,7 @@ class WorkStream:
         """Returns the backlog and all tasks that arrive from now on, and suspends the functions."""
         self.leaving = True
         while self._backlog:
-            job = self._backlog.pop()
-            del self.jobs[job]
-            self._return(job)
+            self._return(self._backlog.pop())
         for driver in list(self._drivers.values()):
             self._evict(driver)
         self._wake()

@@ -294,6 +294,7 @@ class Service:
         shared, self.shared_loop = self.shared_loop, None
         if shared is not None:
             shared.move_to(self._step_loop())
+            self.work_stream.handover.watched_loop = None
 
     def _step_loop(self) -> Mailbox:
         if (mailbox := self.shared_loop) is None and self._serves_inline_steps:
