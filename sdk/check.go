@@ -40,7 +40,8 @@ func (f Finding) String() string {
 // the form of Search.Query, and may be empty. As in Worker.Add, ds must include the steps.
 //
 // An open execution of a version that ds lacks is a finding. Masked fields are hidden from the replay.
-// The client's logger gets a warning for each function whose behaviour depends on Rules, but that does not select any.
+// The client's logger gets a warning for each function whose behaviour depends on Rules or MessageOrder, but that
+// does not set the option.
 // If the source of the functions is available, it also gets a warning for each line that reads the system clock.
 //
 // For each entity type, Check reads up to 10,000 stored states, and the open calls of methods that are not declared.
@@ -122,6 +123,7 @@ func (w *Worker) check(ctx context.Context, e *apiv1.Execution) (Finding, error)
 	}
 	config := w.replayConfig()
 	config.DependsOnRules = w.rulesWarning(h, e.Id)
+	config.DependsOnOrder = w.messageOrderWarning(h, e.Id)
 	c := h.function.load(past, config, slog.New(slog.DiscardHandler))
 	defer c.unload()
 	m := c.machine

@@ -94,7 +94,8 @@ func (e *Entity[S]) State(ctx context.Context, c *Client, key string) (state S, 
 type Method[In, Out any] struct{ callee callee }
 
 // NewMethod declares the method TYPE.NAME of an entity, typically as a package variable. f follows the rules of
-// NewFunction, but cannot use ContinueWith. The options are StrictFunction, Rules, Version, Dropped, OnEvent and Tool.
+// NewFunction, but cannot use ContinueWith. The options are StrictFunction, Rules, MessageOrder, Version, Dropped,
+// OnEvent and Tool.
 //
 // The changes that f makes to the state commit together with its result. If the call fails or is canceled, the state
 // is unchanged. The entity stays locked while f sleeps or is stalled, so reject a call with Terminal, and use

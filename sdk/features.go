@@ -19,6 +19,7 @@ const (
 	featureCompensationSelection = "compensation_selection"
 	featureInlineSteps           = "inline_steps"
 	featureInteraction           = "interaction"
+	featureMessageOrder          = "message_order"
 	featureRepairs               = "repairs"
 	featureRequestContext        = "request_context"
 	featureRerunAllLater         = "rerun_all_later"

@@ -32,6 +32,8 @@ type functionCode struct {
 	onContinue ContinuePolicy
 	strict     bool
 	rules      apiv1.FunctionRules // unspecified unless Rules has set it
+	// messageOrder is empty unless MessageOrder has set it.
+	messageOrder string
 	// checkInput returns an error if an input does not fit. It is nil for a method.
 	checkInput func(input string) error
 	// run decodes the input, runs the body and encodes its result.
@@ -53,7 +55,7 @@ func Dropped(steps ...string) FunctionOption {
 }
 
 // NewFunction declares a durable function, typically as a package variable. name is the name of its workflow. The
-// options are StrictFunction, Rules, Version, Dropped, OnContinue, Cron, OnEvent and Tool.
+// options are StrictFunction, Rules, MessageOrder, Version, Dropped, OnContinue, Cron, OnEvent and Tool.
 //
 // f may run again from its first line at any time. In such a replay, calls that have ended return their
 // recorded results. Effects, clocks and random numbers therefore belong in steps, and concurrency in

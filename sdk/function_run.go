@@ -323,6 +323,7 @@ func (r *functionRun) sendAdvance(a *apiv1.AdvanceReport, locals int) {
 		r.handBack()
 	default:
 		a.Rules, a.Strict = cmp.Or(r.context.code.rules, rules04), r.context.code.strict
+		a.CodeOrder = r.context.code.messageOrder == codeOrder
 		r.lane.sendRequest(r, &apiv1.Report{What: &apiv1.Report_Advance{Advance: a}}, locals)
 	}
 }
@@ -436,6 +437,7 @@ func (r *functionRun) load() {
 	w, t := r.lane.worker, r.job.task
 	config := w.replayConfig()
 	config.Trace, config.DependsOnRules = w.options.replayCheck != nil, w.rulesWarning(r.job.handler, t.ExecutionId)
+	config.DependsOnOrder = w.messageOrderWarning(r.job.handler, t.ExecutionId)
 	if r.earlier == nil {
 		config.Changed = func(ref string) {
 			r.job.handler.log.warn("call has other arguments than its record; using the recorded result", "execution", t.ExecutionId, "call", ref)

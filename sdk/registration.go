@@ -223,6 +223,9 @@ func (c *Client) register(ctx context.Context, f *functionCode, protocol uint32,
 			return nil, fmt.Errorf("register function %s: %w", f.name, err)
 		}
 	}
+	if err := c.requireMessageOrder(ctx, f); err != nil {
+		return nil, fmt.Errorf("register function %s: %w", f.name, err)
+	}
 	if len(req.Requests) > 0 || req.Entity != "" {
 		if err := c.require(ctx, featureInteraction); err != nil {
 			return nil, fmt.Errorf("register function %s: %w", f.name, err)

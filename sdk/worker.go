@@ -103,6 +103,8 @@ type handler struct {
 	receiver reflect.Type
 	// warnedOfRules is set once rulesWarning has logged its warning for the function.
 	warnedOfRules atomic.Bool
+	// warnedOfOrder is the same for messageOrderWarning.
+	warnedOfOrder atomic.Bool
 }
 
 // queue returns the name of the handler's queue in a domain, which may be empty.

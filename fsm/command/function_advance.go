@@ -49,9 +49,9 @@ type AdvanceFunction struct {
 	// EntityState replaces the state of a method's entity with ThenReturn, and DeleteEntity deletes it.
 	EntityState  []byte
 	DeleteEntity bool
-	// Rules and Strict are the options of the function's code.
-	Rules  FunctionRules
-	Strict bool
+	// Rules, Strict and CodeOrder are the options of the function's code.
+	Rules             FunctionRules
+	Strict, CodeOrder bool
 	// InputRejected means, with ThenFail, that the function's body has not run because its input does not fit.
 	InputRejected bool
 }
@@ -115,7 +115,12 @@ func (c *AdvanceFunction) Delivered() uint32 {
 	return c.Known
 }
 
+var featureMessageOrder = &Feature{Version19, "the code order of messages is unavailable until all nodes are upgraded"}
+
 func (c *AdvanceFunction) feature() *Feature {
+	if c.CodeOrder {
+		return featureMessageOrder
+	}
 	if c.Strict || c.HasAnnotations() || c.AnyCall((*Call).usesKeyOptions) || c.AnyCall((*Call).IsPossibleRepeat) ||
 		slices.ContainsFunc(c.Notes, func(n CallNote) bool { return n.Kind >= NoteReached || n.DeliverAt != 0 }) {
 		return FeatureRepairs
@@ -186,6 +191,7 @@ func (c *AdvanceFunction) fields(f *store.Codec) {
 	store.Num(f, 45, &c.Rules)
 	f.Flag(46, &c.Strict)
 	f.Flag(150, &c.InputRejected)
+	f.Flag(174, &c.CodeOrder)
 }
 
 func (c *AdvanceFunction) validate() *Rejection {

@@ -97,6 +97,7 @@ func (w buildRig) wantAdvice(id types.ExecID, text string) {
 // livedBuilds returns a State with rows in all tables of builds.
 func livedBuilds(t *testing.T) *state.State {
 	w := newBuildRig(t)
+	w.a.Version, w.b.Version = command.Version18, command.Version18
 	w.release(withRetries(buildWith("shop/1", "f.v1", "pay"), 1))
 	w.must(&command.SetBuildWaker{Build: "shop/1", Waker: command.BuildWaker{Sink: "webhook:shop", Max: 2}})
 	w.run("shop/1:f.v1").then(command.ThenReturn)

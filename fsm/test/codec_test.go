@@ -138,6 +138,7 @@ func everyCommand() []*command.Command {
 		&command.Command{Body: &command.Bulk{Verb: command.BulkRetry, IDs: []types.ExecID{id}, Confirmed: []command.ConfirmedPlan{{Exec: id, Digest: "d"}}, RequireConfirmation: true, Steps: []string{"s"}}},
 		&command.Command{Body: &command.AdvanceFunction{Task: task, Lease: 7, Protocol: 2, Rules: command.Rules03, Strict: true, Calls: []command.Call{
 			payWithKey("a__2", "k", "a"), {Kind: def.CallChild, Ref: "c", Name: "c", Key: "k", Conflict: command.ConflictFail, Strict: true}}}},
+		&command.Command{Body: &command.AdvanceFunction{Task: task, Lease: 7, Protocol: 2, Rules: command.Rules04, CodeOrder: true}},
 		&command.Command{Body: registerToolF()}, &command.Command{Body: &command.StartExecution{Name: "f", Tool: &someToolCall}}, &command.Command{Body: &command.CancelExecution{Exec: id, Tool: "f"}},
 		&command.Command{Body: &command.CompensateExecution{Exec: id, Build: "shop/1", DiscardEarlierRounds: true, Undo: []uint32{3, flow.MaxCompensationNumber}}},
 		&command.Command{Body: &command.CompensateExecution{Exec: id, Run: []uint32{2, 5}, Dismiss: []uint32{3}}})

@@ -13,11 +13,12 @@ import (
 func TestWaitsThatEndTogetherAreJournaledInArrivalOrder(t *testing.T) {
 	for _, test := range []struct {
 		f              protocol2Run
+		rules          command.FunctionRules
 		entry, arrival uint32
-	}{{newProtocol2Run(t), 1, 1}, {newVersion13Run(t), 2, 0}} {
+	}{{newProtocol2Run(t), command.Rules04, 1, 1}, {newVersion13Run(t), command.RulesUnspecified, 2, 0}} {
 		test.f.signal("b", `{}`)
 		test.f.signal("a", `{}`)
-		test.f.record(signalWait("a"), signalWait("b"))
+		test.f.report(command.AdvanceFunction{Rules: test.rules, Calls: []command.Call{signalWait("a"), signalWait("b")}})
 		if c := test.f.recorded("b"); c.Entry != test.entry || c.Arrival != test.arrival {
 			t.Errorf("got %+v, want the entry %d and the arrival number %d", c, test.entry, test.arrival)
 		}
@@ -35,7 +36,7 @@ func TestReportReturnsItsMessagesEvenWithoutBudget(t *testing.T) {
 		}
 		entry.Commands = append(entry.Commands, &command.Command{Body: load})
 	}
-	report := &command.AdvanceFunction{Task: f.lease.Task, Lease: f.lease.Lease, Protocol: 2, Calls: []command.Call{signalWait("a")}}
+	report := &command.AdvanceFunction{Task: f.lease.Task, Lease: f.lease.Lease, Protocol: 2, Rules: command.Rules04, Calls: []command.Call{signalWait("a")}}
 	entry.Commands = append(entry.Commands, &command.Command{Body: report})
 	result := f.apply(entry).Results[command.MaxCommands-1]
 	if e, _ := f.a.Find(f.id); !e.Advancing || result.Rejection != nil || result.Advance.Entries != 1 {
@@ -50,8 +51,9 @@ func TestReorderedResultIsRecordedAndRefusesOlderWorkers(t *testing.T) {
 	for _, name := range []string{"a", "a", "b"} {
 		f.signal(name, `{}`)
 	}
-	f.record(signalWait("b"))
-	f.record(signalWait("a"))
+	for _, name := range []string{"b", "a"} {
+		f.report(command.AdvanceFunction{Rules: command.Rules04, Calls: []command.Call{signalWait(name)}})
+	}
 	want := func(deliverAt uint32, refused bool) {
 		t.Helper()
 		_, older := view.Snapshot(f.a).Calls(view.CallQuery{Exec: f.id, Protocol: 2})

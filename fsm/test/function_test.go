@@ -303,7 +303,7 @@ func TestSignalsAreTakenByNameInOrder(t *testing.T) {
 	f.tick(1000)
 	f.signal("c", `{"late":1}`)
 	f.call(signalWait("c__3"))
-	f.wantCalls(`b completed 2 {"n":1}`, `a completed 1 {"n":0}`, `a__2 completed 3 {"n":2}`, "c open", "c__2 timed-out 4", `c__3 completed 5 {"late":1}`)
+	f.wantCalls(`b completed 1 {"n":1}`, `a completed 2 {"n":0}`, `a__2 completed 3 {"n":2}`, "c open", "c__2 timed-out 4", `c__3 completed 5 {"late":1}`)
 	wantRejected(t, f.do(&command.Signal{Exec: f.id}), command.Malformed, "by name")
 	wantRejected(t, f.do(&command.PushMessage{Exec: f.id}), command.Conflict, "send a signal")
 	wantRejected(t, f.do(&command.SkipTask{Exec: f.id, Ref: "a"}), command.Conflict, "its code decides")

@@ -255,7 +255,7 @@ var (
 func (p *functionPair) advance(g *grant, a *advance) error {
 	body := &fsm.AdvanceFunction{
 		Task: g.task, Lease: g.lease, Known: uint32(a.Known), Drops: a.Drops, Then: thens[a.Then], Payload: []byte(a.Output), Cause: a.Cause,
-		StepLease: a.stepLease,
+		StepLease: a.stepLease, Rules: fsm.Rules03, // A report without rules would not get the arrival order.
 	}
 	if a.done != nil {
 		body.Done = &fsm.StepResult{Task: a.done.task, Lease: a.done.lease, Output: []byte(a.DoneOutput)}

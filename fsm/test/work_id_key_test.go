@@ -38,6 +38,7 @@ func (f callerRun) in(w *twin) protocol2Run {
 
 func livedKeys(t *testing.T) *state.State {
 	f := newKeyedCluster(t, "a")
+	f.a.Version, f.b.Version = command.Version18, command.Version18
 	f.must(&command.StartExecution{Name: "cart", Key: "k"})
 	f.record(keyedCall(def.CallChild, "cart", "k", `{"n":1}`))
 	return f.a

@@ -96,6 +96,7 @@ type Call struct {
 	SameAs           string          `json:"sameAs,omitempty"`
 	Arrival          uint32          `json:"arrival,omitempty"`
 	DeliverAt        uint32          `json:"deliverAt,omitempty"`
+	Overtaken        bool            `json:"overtaken,omitempty"`
 	Request          string          `json:"request,omitempty"`
 	Input            json.RawMessage `json:"input,omitempty"`
 	Output           json.RawMessage `json:"output,omitempty"`

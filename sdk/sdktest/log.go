@@ -3,6 +3,7 @@ package sdktest
 import (
 	"fmt"
 	"log/slog"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -29,9 +30,12 @@ func (j *journal) logger(who string) *slog.Logger {
 	return slog.New(slog.NewTextHandler(j, &slog.HandlerOptions{Level: slog.LevelInfo})).With("who", who)
 }
 
-// Write keeps one line.
+// Write keeps one line. It also prints the warning about the message order, because the log of a test that passes is not shown.
 func (j *journal) Write(written []byte) (int, error) {
 	at, text, _ := strings.Cut(string(written), " ")
+	if strings.HasPrefix(text, "level=WARN") && strings.Contains(text, "add the option MessageOrder") {
+		fmt.Fprint(os.Stderr, "sdktest: ", text)
+	}
 	l := line{time: at, text: text}
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -165,6 +165,41 @@ func caseF07EarlySignals(r *run) {
 		COMPLETED {"result":[1,4,2,3,{"caught":"TimedOut"}]}`)
 }
 
+// "go" arrives before "stop", and the function then waits for them in the opposite order. Each execution keeps the
+// order under which it started, although the other order is deployed before the signals arrive.
+func caseMessageOrder(r *run) {
+	const script = `["do", ["wait","ready",0], ["note",["race",["wait","stop",0],["wait","go",0]]], ["wait","end",0], ["notes"]]`
+	codeWith := func(order string) code { return code{Functions: []function{{Name: "main", MessageOrder: order}}} }
+	r.isolate()
+	var executions []*execution
+	for _, order := range []string{"code", "arrival"} {
+		w := r.deploy(codeWith(order))
+		x := r.start(script)
+		x.await(1, "signal ready OPEN")
+		executions = append(executions, x)
+		r.stop(w)
+	}
+	for i, want := range []struct{ deployed, records string }{
+		{"", `
+			signal stop COMPLETED {"result":"stop"}
+			signal go DROPPED
+			signal end COMPLETED {"result":"end"}
+			COMPLETED {"result":["stop"]}`},
+		{"code", `
+			signal stop DROPPED
+			signal go COMPLETED {"result":"go"}
+			signal end COMPLETED {"result":"end"}
+			COMPLETED {"result":["go"]}`},
+	} {
+		x, w := executions[i], r.launch(codeWith(want.deployed))
+		for _, name := range []string{"go", "stop", "ready", "end"} {
+			x.signal(name, `"`+name+`"`)
+		}
+		x.expect(`signal ready COMPLETED {"result":"ready"}` + want.records)
+		r.stop(w)
+	}
+}
+
 func caseF08WaitAfterTimeout(r *run) {
 	x := r.start(`["list", ["try",["wait","s",100]], ["wait","s",3600000]]`)
 	x.await(1, "signal s TIMED_OUT")

@@ -18,6 +18,7 @@ var cases = []func(*run){
 	caseF05SleepAgainstStep,
 	caseF06LosingWait,
 	caseF07EarlySignals,
+	caseMessageOrder,
 	caseF08WaitAfterTimeout,
 	caseF09LateSignal,
 	caseF10TypedResult,

@@ -39,8 +39,9 @@ type function struct {
 	Variant int      `json:"variant"`
 	Dropped []string `json:"dropped"`
 
-	Triggers []trigger `json:"triggers,omitempty"`
-	Requests bool      `json:"requests,omitempty"`
+	Triggers     []trigger `json:"triggers,omitempty"`
+	Requests     bool      `json:"requests,omitempty"`
+	MessageOrder string    `json:"messageOrder,omitempty"`
 }
 
 type entity struct {
@@ -186,7 +187,7 @@ func (r *run) configuration(c code, worker int) string {
 		fmt.Sprint(r.driver, "/steps/", worker), r.mode == replay,
 	}
 	for _, f := range c.Functions {
-		config.Functions = append(config.Functions, function{r.prefix + f.Name, max(f.Version, 1), f.Variant, qualified(f.Dropped), f.Triggers, f.Requests})
+		config.Functions = append(config.Functions, function{r.prefix + f.Name, max(f.Version, 1), f.Variant, qualified(f.Dropped), f.Triggers, f.Requests, f.MessageOrder})
 	}
 	for _, e := range c.Entities {
 		config.Entities = append(config.Entities, entity{r.prefix + e.Name, e.Variant})

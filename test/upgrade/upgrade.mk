@@ -14,7 +14,8 @@ UPGRADE_BUILD = GO='$(GO)' AGENTS_PYTHON='$(AGENTS_PYTHON)' NODE22='$(NODE22)' t
 # Live upgrades start from the oldest and the last release. RELEASES=0.3.0 on the command line selects others.
 UPGRADE_FROM = $(if $(filter file,$(origin RELEASES)),$(firstword $(RELEASES)) $(lastword $(RELEASES)),$(RELEASES))
 UPGRADE_SDKS = $(filter $(SDK_RELEASES),$(UPGRADE_FROM))
-# One test finishes the agents that the TypeScript SDK of 0.4.0 has left open. It needs no server of that release.
+# One test finishes the agents that the TypeScript SDK of 0.4.0 has left open, and another checks the message order of its Python SDK.
+# They need no server of that release.
 AI_SDK_RELEASE = $(filter 0.4.0,$(RELEASES))
 
 .PHONY: upgrade upgrade-fixtures upgrade-build upgrade-packages
@@ -25,6 +26,8 @@ upgrade: upgrade-build ## rolling upgrades under load and rollbacks, from the ol
 	  '$(UPGRADE)/$(AI_SDK_RELEASE)/.source/$(TS_SDK)' '$(CURDIR)/$(TS_SDK)')
 	PAWL_BINARY='$(UPGRADE)/current/pawl' '$(NODE22)' test/upgrade/agents/web-clients.test.mjs '$(CURDIR)/$(TS_SDK)' \
 	  $(foreach release,$(filter-out 0.3.0,$(sort $(UPGRADE_SDKS) $(AI_SDK_RELEASE))),'$(UPGRADE)/$(release)/.source/$(TS_SDK)')
+	$(if $(AI_SDK_RELEASE),PYTHONPATH='$(UPGRADE)/$(AI_SDK_RELEASE)/.source/$(PY_SDK)/src' PAWL_BINARY='$(UPGRADE)/current/pawl' \
+	  '$(PY_BIN)/python' -m pytest -q -p no:cacheprovider test/released/testdata/0.4.0/python/test_message_order.py)
 
 upgrade-fixtures: $(RELEASE:%=$(UPGRADE)/%/built) ## record the data and backups of RELEASE=0.5.0 as test fixtures
 	$(GO) test $(TEST_FLAGS) -count=1 -tags record -run RecordFixtures ./test/upgrade -args -programs '$(UPGRADE)' \

@@ -132,7 +132,7 @@ func (e *encoder) call(x fsm.RecordingCall) bool {
 		Inline: c.Inline, Compensation: c.Compensation, CompensatedBy: c.CompensatedBy, ChangedArguments: c.ChangedArguments,
 		Cleanup: c.Cleanup, Unvalidated: c.Unvalidated, Request: idText(c.Request),
 		Strict: c.Strict, UnknownOutcome: c.UnknownOutcome, Refused: c.Refused, Retried: c.Retried, AfterFailure: c.AfterFailure, Handler: c.Handler,
-		Held: c.Held, Undecided: c.Undecided, SameAs: c.SameAs, Arrival: c.Arrival, DeliverAt: c.DeliverAt,
+		Held: c.Held, Undecided: c.Undecided, SameAs: c.SameAs, Arrival: c.Arrival, DeliverAt: c.DeliverAt, Overtaken: c.Overtaken,
 		Input: e.payload(x.Input), Output: e.payload(x.Output),
 	}
 	for _, level := range c.Branch {

@@ -117,16 +117,11 @@ func TakeFinished(s *state.State, r *state.Run) *state.Task {
 			next, index, oldest = t, i, arrival
 		}
 	}
+	if index > 0 {
+		markOvertaken(s, r.E, r.Fin[:index])
+	}
 	r.Fin = slices.Delete(r.Fin, index, index+1)
 	return next
-}
-
-// ArrivalOf returns the inbox number of the message that a task has received, or 0.
-func ArrivalOf(s *state.State, e *state.Execution, t *state.Task) uint32 {
-	if e.Received == 0 || !e.IsCall(t) || t.Status != types.TaskStatusCompleted || !s.Since(state.InboxIsOrdered) {
-		return 0
-	}
-	return s.CallOf(t).Call.Signal
 }
 
 // ContinueFrom passes on from a terminal record: another attempt, the end of the

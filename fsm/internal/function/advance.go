@@ -66,6 +66,7 @@ func Advance(s *state.State, c *command.AdvanceFunction) (command.Result, *comma
 	}
 	rearmCancellation(s, e, c.Drops)
 	adoptRules(s, e, c)
+	flow.AdoptMessageOrder(s, e, c)
 	adoptProtocol(s, r, c)
 	if res.Advance.Receipts, rej = recordCalls(s, r, fn, c); rej != nil {
 		return command.Result{}, rej

@@ -144,9 +144,9 @@ func verifyKeptSignal(s *state.State, e *state.Execution, m state.Message) error
 	return nil
 }
 
-// A function reads its messages in arrival order, also across names. The journal alone cannot guarantee that: an open
-// wait takes its message immediately, while older messages of other names may still be in the inbox. Only the SDK knows
-// which waits compete. It therefore corrects the order, and records each correction with NoteReordered for later replays.
+// By default, a function reads its messages in arrival order, also across names. The journal alone cannot guarantee that:
+// an open wait takes its message immediately, while older messages of other names may still be in the inbox. Only the SDK
+// knows which waits compete. It therefore corrects the order, and records each correction with NoteReordered for later replays.
 
 // journalReceivedMessages finishes the waits that have received a message, even if the log entry has no budget left.
 // The SDK assumes that the inbox has no message for a wait that is still open after its report.

@@ -65,12 +65,13 @@ func RecordedCall(s *state.State, e *state.Execution, f *state.Fragment, t *stat
 		Compensation: f.Call.Compensation, Entry: t.Entry, Outcome: state.OutcomeOf(e, &f.Call, t),
 		CompensatedBy: f.Call.CompensatedBy, ChangedArguments: f.Call.ChangedArguments, Cleanup: f.Call.Cleanup, Inline: f.Call.Inline,
 		Branch: f.Call.Branch.Path, Strict: f.Call.Strict || f.Call.StrictChild, Key: f.Call.RecordedKey(), Refused: f.Call.Refused,
+		Overtaken: f.Call.Overtaken,
 	}
 	c.Held, c.Undecided, c.SameAs = c.Outcome == state.CallOpen && t.IsHeld(), f.Call.Repeat().Decision == state.RepeatUndecided, f.Call.Repeat().SameAs
 	if c.Outcome != state.CallOpen {
 		c.Output, c.Reason = expr.OnlyEncrypted(t.Output.Bytes()), t.Reason
 		c.Request, c.Unvalidated = f.Call.Received().Request, isUnvalidated(&f.Call, t)
-		if c.Outcome == state.CallCompleted && (s.Since(state.InboxIsOrdered) || e.Function.ReorderedResults) {
+		if c.Outcome == state.CallCompleted && f.Call.Signal != 0 && flow.FollowsArrivalOrder(s, e) {
 			c.Arrival = f.Call.Signal
 		}
 		if f.Call.DeliverAtFor == t.Entry {

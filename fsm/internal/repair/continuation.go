@@ -9,8 +9,8 @@ import (
 	"github.com/pawlhq/pawl/fsm/types"
 )
 
-// OpenRound starts the next round of a function that continues with new input. It carries over the function's rules and
-// a cancellation that the code has not received.
+// OpenRound starts the next round of a function that continues with new input. It carries over the function's rules, its
+// message order, and a cancellation that the code has not received.
 func OpenRound(s *state.State, c *state.Change) {
 	e, advance := c.E, c.Body.(*command.AdvanceFunction)
 	before, lastRetried := *e.Function, e.LastRetried
@@ -31,6 +31,7 @@ func OpenRound(s *state.State, c *state.Change) {
 	x := e.Function
 	x.Protocol2, x.Pinned = before.Protocol2, s.PendingCompensations(e) > 0
 	x.Rules, x.RulesDiffer, x.Strict, x.StrictCalls = before.Rules, before.RulesDiffer, before.Strict, before.StrictCalls
+	x.MessageOrder = before.MessageOrder
 	if !before.Interrupted || advance.Delivered() < before.CancelEntry {
 		x.CancelBelow, x.CancelReason = before.CancelBelow, before.CancelReason
 	}

@@ -72,6 +72,8 @@ type CallInfo struct {
 	ResumedRetry uint32
 	// DeliverAt is from NoteReordered. It applies only to the result with the journal number DeliverAtFor.
 	DeliverAt, DeliverAtFor uint32
+	// Overtaken means that a later wait got an earlier journal entry, because its message was older.
+	Overtaken bool
 	// Undoes and CompensatedKey are set for a compensation that the server runs; see CompensationCall.Source and Key.
 	Undoes         uint32
 	CompensatedKey string
@@ -131,6 +133,7 @@ func (c *CallInfo) Fields(f *store.Codec) {
 	f.Flag(150, &c.OfferedLocally)
 	f.Flag(160, &c.Own)
 	f.Flag(161, &c.OwnCompensation)
+	f.Flag(174, &c.Overtaken)
 }
 
 // MaxFunctionTasks limits the tasks of one function's execution, including all attempts.

@@ -45,6 +45,7 @@ type RecordedCall struct {
 	Strict  bool
 	// Arrival is the inbox number of the received message, and DeliverAt is from NoteReordered. Both may be 0.
 	Arrival, DeliverAt uint32
+	Overtaken          bool // as in CallInfo
 }
 
 // CallOutcome is the state of a call as its function sees it.

@@ -41,6 +41,9 @@ type FunctionState struct {
 	DroppedEffects bool
 	// ReorderedResults means that a call has received NoteReordered.
 	ReorderedResults bool
+	// MessageOrder is that of the first report. UnorderedWorker means that the most recent worker knows only CodeOrder.
+	MessageOrder    MessageOrder
+	UnorderedWorker bool
 	// WorkerSaga is the id of the first compensation that a protocol 1 worker called before a protocol 2 worker took over.
 	WorkerSaga uint32
 	// WorkerCompensated means that a worker has called a compensation itself. A rerun may have deleted that call.
@@ -102,7 +105,19 @@ func (x *FunctionState) fields(f *store.Codec) {
 	f.Flag(122, &x.StrictCalls)
 	f.Flag(123, &x.DroppedEffects)
 	f.Flag(140, &x.ReorderedResults)
+	store.Num(f, 174, &x.MessageOrder)
+	f.Flag(175, &x.UnorderedWorker)
 }
+
+// MessageOrder selects the winner among waits whose messages are already in the inbox. The numbers are stored.
+type MessageOrder uint8
+
+// The values of MessageOrder.
+const (
+	OrderUnknown MessageOrder = iota
+	ArrivalOrder              // the wait with the oldest message
+	CodeOrder                 // the wait that the code made first
+)
 
 // IsFunctionTask reports whether t is an attempt of the function itself, and not of a call.
 func (e *Execution) IsFunctionTask(t *Task) bool { return e.Function != nil && t.Node.Fragment == 0 }

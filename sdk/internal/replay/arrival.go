@@ -15,6 +15,7 @@ const maxContenders = 1000
 // arrivals makes a wait on several names receive the oldest message. A run that has used its newest record decides which
 // results to reorder, and a replay only follows RecordedCall.DeliverAt. See "Message order" in docs/internals/protocol.md.
 type arrivals struct {
+	orderDifference
 	inboxWaits map[*Future]uint64 // undelivered signal and request waits, with the number of deliveries before each
 	contenders []*Future          // messages and reordered results that no wait has returned
 	deferred   []*Future          // futures that have ended, but whose waiters resume only in delivery order
@@ -103,7 +104,8 @@ func (a *arrivals) pruneContenders() {
 // take notes that a wait returns f. Later waits for f return immediately.
 func (a *arrivals) take(f *Future) {
 	f.taken = true
-	if r := f.orderRecord(); r != nil && r.Arrival == a.takenUpTo+1 {
+	r := f.orderRecord()
+	if a.noteTaken(f, r); r != nil && r.Arrival == a.takenUpTo+1 {
 		a.takenUpTo++
 	}
 }
@@ -223,7 +225,9 @@ func (a *arrivals) trackDelivery(r *record) {
 	for len(a.peaks) > 0 && a.peaks[len(a.peaks)-1].order <= r.order() {
 		a.peaks = a.peaks[:len(a.peaks)-1]
 	}
-	a.deliveries++
+	if a.deliveries++; r != a.lastTaken {
+		a.lastTaken = nil
+	}
 	a.peaks = append(a.peaks, peak{a.deliveries, r.order()})
 }
 

@@ -96,6 +96,7 @@ func (m *Machine) Wait(futures ...*Future) int {
 		if winner := m.firstReady(candidates); winner != nil {
 			for _, f := range futures {
 				if f != winner {
+					m.compareOrders(f, true)
 					m.lose(f)
 				}
 			}
@@ -199,6 +200,7 @@ func (m *Machine) cancelBranch(b *branch) {
 	}
 	b.canceled, b.interrupted = true, true
 	for _, f := range b.awaited {
+		m.compareOrders(f, false)
 		m.lose(f)
 	}
 	m.cancelOwned(b)

@@ -37,6 +37,8 @@ type Config struct {
 	Rules apiv1.FunctionRules
 	// DependsOnRules is called at most once, if the function would behave differently under other Rules. It may be nil.
 	DependsOnRules func(reason string)
+	// DependsOnOrder is called at most once, if the message loser would have won under the code order. It may be nil.
+	DependsOnOrder func(winner, loser string)
 	// Input is the function's input.
 	Input string
 	// Dropped lists the names of calls that were removed from the function.

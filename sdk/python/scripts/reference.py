@@ -143,7 +143,13 @@ def describe_module(module) -> dict:
     members = {str(name): resolve(module[str(name)]) for name in module.exports}
     # Users also need the pytest fixture, and the unexported type aliases in signatures.
     unexported = {
-        "pawl": ["_duration.Duration", "_client.client.Operation", "_targets.OnContinue", "_targets.Rules"],
+        "pawl": [
+            "_duration.Duration",
+            "_client.client.Operation",
+            "_targets.MessageOrder",
+            "_targets.OnContinue",
+            "_targets.Rules",
+        ],
         "pawl.testing": ["_pytest_plugin.pawl_sandbox"],
     }
     entries = [describe(name, member) for name, member in members.items() if not member.is_module]

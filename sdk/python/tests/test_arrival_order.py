@@ -156,19 +156,6 @@ def test_a_retry_continues_in_arrival_order(sandbox, kept):
     assert run.result() == [0, 1, 2, 4, 5, 6, 7, 8, 9]
 
 
-def test_canceling_a_task_that_has_its_message_stalls_instead_of_losing_it():
-    @pawl.Function
-    async def cancels_tasks() -> None:
-        while True:
-            tasks = [asyncio.create_task(pawl.wait_for(name)) for name in "ab"]
-            await asyncio.sleep(3600)
-            _, (pending,) = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
-            pending.cancel()
-
-    with pytest.raises(SandboxError, match="waits for a again"), Sandbox(cancels_tasks) as sandbox:
-        send(sandbox, sandbox.start(cancels_tasks), "ba").result()
-
-
 @pytest.mark.parametrize("form", ["cancel", "abandon", "spawn"])
 def test_a_strict_function_stalls_if_a_loser_consumes_its_message_during_the_handler(form):
     @pawl.function(strict=True)

@@ -116,6 +116,16 @@ export class Activation extends Machine {
     return `the function ${name} ${this.releaseDifference}; set its option strict or rules`
   }
 
+  /** A warning if the function selects no message order, although the order has decided a race. */
+  get orderWarning(): string | undefined {
+    const { difference } = this.arrivals
+    if (!difference || this.target.messageOrder) return undefined
+    return (
+      `the function ${this.target.name} receives the message "${difference.winner}" before "${difference.loser}" ` +
+      "because it is older; set messageOrder: 'arrival' to keep this, or messageOrder: 'code' to let the earlier wait win"
+    )
+  }
+
   /** Stalls the function, unless the error can be handled by rejecting a payload that has no schema. */
   override stall(reason: string, kind: FaultKind = 'bug', error?: unknown): void {
     if (!this.stopped && kind === 'bug' && isDataError(error)) {

@@ -39,8 +39,8 @@ export interface CheckOptions extends CallOptions {
   /** The default is a shared client that the environment configures. */
   client?: Client
   /**
-   * Receives a warning for each function that should set `strict` or `rules`, for each line that reads the system
-   * clock, and the warnings about entities. The default is the console.
+   * Receives a warning for each function that should set `strict`, `rules` or `messageOrder`, for each line that reads
+   * the system clock, and the warnings about entities. The default is the console.
    */
   logger?: Logger
 }
@@ -96,8 +96,8 @@ async function* checkFunctions(
   warn: (message: string) => void,
 ): AsyncGenerator<Finding> {
   for (const name of new Set(catalog.functions.map((target) => target.name))) {
-    let warning: string | undefined
-    const warnOnce = (text: string) => (warning ??= text)
+    const warnings = new Map<string, string>() // the first of each subject
+    const warnOnce = (subject: string, text: string) => warnings.set(subject, warnings.get(subject) ?? text)
     for await (const execution of client.search(openExecutions(name, query), { signal })) {
       try {
         const [stalls, reason] = await replay(client, catalog, execution, { signal }, observer, warnOnce)
@@ -106,7 +106,7 @@ async function* checkFunctions(
         if (!(error instanceof PawlError && error.code === 'not_found')) throw error // It was deleted meanwhile.
       }
     }
-    if (warning) warn(warning)
+    for (const warning of warnings.values()) warn(warning)
   }
 }
 
@@ -147,7 +147,7 @@ async function replay(
   { id, definition, version }: ExecutionInfo,
   options: CallOptions,
   observer: Observer,
-  warn: (message: string) => void,
+  warn: (subject: string, message: string) => void,
 ): Promise<[stalls: boolean, reason: string]> {
   const target = queues.get(queueOf({ name: definition, version }))
   if (!target) return [true, `version ${version} of the function is not declared`]
@@ -156,14 +156,18 @@ async function replay(
   const code = new Activation(target, past, { declares, declaresStrict, observer }, silent)
   await new Promise((idle) => code.run(idle))
   code.unload()
-  if (code.rulesWarning) warn(code.rulesWarning)
+  if (code.rulesWarning) warn('rules', code.rulesWarning)
+  if (code.orderWarning) warn('messageOrder', code.orderWarning)
   const { fault, matcher, outbox } = code
   if (target.entity && calls.length === past.calls.length) {
     // The call is delayed or queued and has no state, so the run has only decoded its input.
     if (outbox.ending?.case !== 'fail') return [false, '']
     const { reason } = outbox.ending.value
     if (!hasMask(past.input)) return [false, `the function fails: ${reason}`]
-    warn(`check cannot read the masked input of ${definition} ${id}, which may cause this error: ${reason}`)
+    warn(
+      'masked input',
+      `check cannot read the masked input of ${definition} ${id}, which may cause this error: ${reason}`,
+    )
     return [false, '']
   }
   if (fault?.endsWith(uncheckable)) return [false, fault]

@@ -128,6 +128,12 @@ export interface FunctionOptions<In = never> {
    * receives the whole object from a trigger. The default is `'0.4'`.
    */
   rules?: '0.3' | '0.4'
+  /**
+   * The winner of a race between signals or requests that have already arrived. With `'arrival'`, the default, the
+   * oldest message wins. With `'code'`, the wait that the code made first wins, and a race between settled promises
+   * follows the order of its arguments. An execution keeps its order until it is restarted.
+   */
+  messageOrder?: 'arrival' | 'code'
   /** The default is 1. Each version has its own definition and queue. */
   version?: number
   /** The names of calls that the function no longer makes, so that their records do not stall a replay. */
@@ -226,7 +232,18 @@ export const optionNames: Record<'step' | 'function', (keyof AnyOptions)[]> = {
     'park',
     'shared',
   ],
-  function: ['input', 'output', 'version', 'dropped', 'onContinue', 'triggers', 'tool', 'strict', 'rules'],
+  function: [
+    'input',
+    'output',
+    'version',
+    'dropped',
+    'onContinue',
+    'triggers',
+    'tool',
+    'strict',
+    'rules',
+    'messageOrder',
+  ],
 }
 
 /**
@@ -352,9 +369,21 @@ function describeRemote(kind: Spec['kind'], name: string, options?: AnyOptions):
 /** Validates the options of a declaration, and returns its description. */
 export function describe(kind: Spec['kind'], name: string, options: AnyOptions = {}): Spec {
   if (typeof name !== 'string' || !name) throw new TypeError(`the first argument must be the name of the ${kind}`)
-  const { version = 0, was = [], dropped = [], input, output, strict, rules, onContinue, triggers } = options
+  const {
+    version = 0,
+    was = [],
+    dropped = [],
+    input,
+    output,
+    strict,
+    rules,
+    messageOrder,
+    onContinue,
+    triggers,
+  } = options
   if (kind === 'function') checkChoice('strict', strict, [true, false])
   checkChoice('rules', rules, Object.keys(ruleVersions))
+  checkChoice('messageOrder', messageOrder, ['arrival', 'code'])
   const compensation = options.compensation?.[spec]
   if (options.compensation !== undefined && (kind !== 'step' || compensation?.kind !== 'step')) {
     throw new TypeError('compensation must be a step, and only a step can have one')
@@ -374,7 +403,8 @@ export function describe(kind: Spec['kind'], name: string, options: AnyOptions =
   const defaults = encodeDefaults(options)
   const foreign = kind === 'task' || kind === 'workflow'
   const formats = { input: { schema: input }, output: { foreign, schema: output } }
-  const specific = kind === 'function' ? { strict, rules } : { strictCall: strict, shared: options.shared === true }
+  const specific =
+    kind === 'function' ? { strict, rules, messageOrder } : { strictCall: strict, shared: options.shared === true }
   return { kind, name, version, was, dropped, compensation, onContinue, defaults, triggers, ...specific, ...formats }
 }
 

@@ -18,6 +18,7 @@ export interface Spec {
   /** Whether a call of this target is strict. By default, the calling function decides. */
   strictCall?: boolean | undefined
   rules?: keyof typeof ruleVersions | undefined
+  messageOrder?: 'arrival' | 'code' | undefined
   compensation?: Spec | undefined
   onContinue?: 'keep' | 'discard' | undefined
   defaults?: EncodedDefaults | undefined
@@ -164,16 +165,19 @@ export class Catalog {
       steps: [...this.queues].flatMap(([name, { kind, location, defaults }]) =>
         kind === 'step' ? { name, location, defaults } : [],
       ),
-      functions: this.functions.map(({ name, version, location, entity, tool, strict, triggers = [] }) => ({
-        name,
-        version,
-        location,
-        entity: entity?.type,
-        tool,
-        strict,
-        requests: requestsOf(name),
-        triggers: withTriggers ? triggers : undefined,
-      })),
+      functions: this.functions.map(
+        ({ name, version, location, entity, tool, strict, messageOrder, triggers = [] }) => ({
+          name,
+          version,
+          location,
+          entity: entity?.type,
+          tool,
+          strict,
+          messageOrder,
+          requests: requestsOf(name),
+          triggers: withTriggers ? triggers : undefined,
+        }),
+      ),
     }
   }
 

@@ -75,6 +75,7 @@ var optionalFeatures = map[string]fsm.Version{
 	"inline_steps": fsm.InlineSteps, "rerun_result": fsm.RerunResults, "repairs": fsm.Repairs,
 
 	"compensation_selection": fsm.CompensationSelection,
+	"message_order":          fsm.Version19,
 	"rerun_all_later":        fsm.RerunsCanRepeatAllLater,
 }
 

@@ -21,7 +21,7 @@ func AdvanceBody(task fsm.TaskID, lease fsm.Lease, r *apiv1.AdvanceReport, stepL
 	c := &fsm.AdvanceFunction{
 		Task: task, Lease: lease, Known: r.GetKnown(), Drops: r.GetDrops(), StepLease: stepLease,
 		Protocol: CommandProtocol(r.GetProtocol()), Interrupts: r.GetInterrupts(), Partial: r.GetPartial(),
-		Rules: fsm.FunctionRules(r.GetRules()), Strict: r.GetStrict(),
+		Rules: fsm.FunctionRules(r.GetRules()), Strict: r.GetStrict(), CodeOrder: r.GetCodeOrder(),
 	}
 	if rules := r.GetRules(); rules < 0 || rules > apiv1.FunctionRules_FUNCTION_RULES_V0_4 {
 		return nil, UnknownValue("rules", rules.Descriptor())
@@ -123,7 +123,7 @@ func Call(c *fsm.RecordedCall) *apiv1.RecordedCall {
 	m := &apiv1.RecordedCall{
 		Id: c.ID, Ref: c.Ref, Kind: apiv1.CallKind(c.Kind), Name: c.Name, Digest: c.Digest, Entry: c.Entry,
 		Retried: c.Retried, AfterFailure: c.AfterFailure, Handler: c.Handler, Held: c.Held, Undecided: c.Undecided, SameAs: c.SameAs,
-		Arrival: c.Arrival, DeliverAt: c.DeliverAt,
+		Arrival: c.Arrival, DeliverAt: c.DeliverAt, Overtaken: c.Overtaken,
 		Outcome: apiv1.RecordedCall_Outcome(c.Outcome), Reason: ValidText(c.Reason), Compensation: c.Compensation,
 		CompensatedBy: c.CompensatedBy, ChangedArguments: c.ChangedArguments, Cleanup: c.Cleanup, Unvalidated: c.Unvalidated, Inline: c.Inline,
 		Branch: Branch(c.Branch), Strict: c.Strict, Key: c.Key, UnknownOutcome: c.UnknownOutcome, Refused: c.Refused,

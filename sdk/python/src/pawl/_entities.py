@@ -21,7 +21,7 @@ from pawl._replay.branches import current_branch
 from pawl._replay.entity_state import ENTITY_KEY, decode_state
 from pawl._replay.entity_version import VERSION_KEY, Migrate, StateVersion
 from pawl._replay.invocation import Code, Invocation
-from pawl._targets import Function, Rules, _declare, declared_entities, remote_function
+from pawl._targets import Function, MessageOrder, Rules, _declare, declared_entities, remote_function
 from pawl._threads import run_to_end
 from pawl._values.shape import is_record
 from pawl.api.v1.entity_pb2 import GetEntityRequest
@@ -120,12 +120,19 @@ class _MethodFunction(Function[..., Any, Any]):
         dropped: Iterable[str],
         strict: bool,
         rules: Rules | None,
+        message_order: MessageOrder | None,
         state_version: StateVersion,
     ) -> None:
         self._state_version = state_version
         self._class, self._entity, self._unbound = cls, entity, getattr(cls, method)
         super().__init__(
-            MethodType(self._unbound, cls), f"{entity}.{method}", version, dropped, strict=strict, rules=rules
+            MethodType(self._unbound, cls),
+            f"{entity}.{method}",
+            version,
+            dropped,
+            strict=strict,
+            rules=rules,
+            message_order=message_order,
         )
         parameters = list(inspect.signature(self._unbound).parameters)
         with self._origin.locate_errors():
@@ -159,6 +166,7 @@ def entity(
     rules: Rules | None = None,
     state_version: int = 1,
     migrate: Migrate | None = None,
+    message_order: MessageOrder | None = None,
 ) -> Callable[[type[E]], type[E]]: ...
 def entity(
     cls: type | None = None,
@@ -172,6 +180,7 @@ def entity(
     rules: Rules | None = None,
     state_version: int = 1,
     migrate: Migrate | None = None,
+    message_order: MessageOrder | None = None,
 ) -> Any:
     """Declares an entity. Its fields are the state of one key, and its public methods are durable functions.
 
@@ -191,6 +200,7 @@ def entity(
         migrate: Gets the JSON object of an older state and its version, and returns the object for `state_version`.
             It must be deterministic. Its result commits with the next call that completes, and an exception stalls
             the call. It does not run for a new key.
+        message_order: The order in which the methods receive messages, as in `pawl.function`.
 
     Raises:
         TypeError, ValueError: The class or an option is invalid.
@@ -207,7 +217,7 @@ def entity(
         if problem := _class_problem(cls) or versioning.problem():
             raise TypeError(f"{origin}: {problem}")
         methods = {
-            m: _MethodFunction(cls, name or cls.__name__, m, version, removed, strict, rules, versioning)
+            m: _MethodFunction(cls, name or cls.__name__, m, version, removed, strict, rules, message_order, versioning)
             for m in _public_methods(cls)
         }
         for method in offered:

@@ -147,7 +147,11 @@ async def _race(alternatives: tuple[Any, ...]) -> Any:
     interrupted = (machine.cancellations and isinstance(winner.error, Canceled)) or parent.must_stop()
     for promise in reversed(branches):
         (stop_loser if interrupted else machine.cancel)(parent, promise)
-    _mark_losers(a for a, branch in zip(alternatives, branches, strict=True) if branch is not winner)
+    losers = [(a, branch) for a, branch in zip(alternatives, branches, strict=True) if branch is not winner]
+    _mark_losers(alternative for alternative, _ in losers)
+    for alternative, branch in losers:
+        if isinstance(alternative, Future) and branch.last_read is alternative._promise.record:
+            machine.abandoned.pass_over(alternative._promise)
     await _join(parent, branches)
     for alternative in alternatives:
         if isinstance(alternative, Coroutine):  # A loser may not have started.

@@ -22,7 +22,19 @@ from pawl._replay.foreign_threads import refuse_foreign_thread
 from pawl._replay.future import enter, invoke, perform
 from pawl._replay.invocation import Code
 from pawl._replay.matcher import Declares
-from pawl._replay.records import CALLBACK_ID, CHILD, KEYED, PROTOCOL, RULES, SEND, START, STEP, TASK, Call
+from pawl._replay.records import (
+    CALLBACK_ID,
+    CHILD,
+    KEYED,
+    MESSAGE_ORDERS,
+    PROTOCOL,
+    RULES,
+    SEND,
+    START,
+    STEP,
+    TASK,
+    Call,
+)
 from pawl._resources import resource
 from pawl._step_defaults import Retries, step_defaults
 from pawl._threads import run_to_end
@@ -57,6 +69,7 @@ late_declarations: dict[str, Callable[[], object]] = {}
 
 OnContinue = Literal["hold", "keep", "discard"]
 Rules = Literal["0.3", "0.4"]
+MessageOrder = Literal["arrival", "code"]
 
 
 class Target(Startable[P, T]):
@@ -519,6 +532,7 @@ class Function(_Declaration[P, T], Generic[P, R, T]):
         tool: bool | str = False,
         strict: bool = False,
         rules: Rules | None = None,
+        message_order: MessageOrder | None = None,
     ) -> None:
         super().__init__(body, name)
         with self._origin.locate_errors():
@@ -531,7 +545,11 @@ class Function(_Declaration[P, T], Generic[P, R, T]):
             raise ValueError(f"{self.name}: on_continue is {on_continue!r}; the allowed values are hold, keep, discard")
         if rules is not None and rules not in RULES:
             raise ValueError(f'{self.name}: rules is {rules!r}; the allowed values are "0.3" and "0.4"')
-        self.strict, self.rules = bool(strict), rules
+        if message_order not in (None, *MESSAGE_ORDERS):
+            raise ValueError(
+                f'{self.name}: message_order is {message_order!r}; the allowed values are "arrival" and "code"'
+            )
+        self.strict, self.rules, self.message_order = bool(strict), rules, message_order
         self.version, self.on_continue = version, on_continue
         self.dropped = frozenset((dropped,) if isinstance(dropped, str) else dropped)
         if "callback" in self.dropped:
@@ -577,6 +595,7 @@ class Function(_Declaration[P, T], Generic[P, R, T]):
             self.on_continue,
             strict=self.strict,
             rules=self.rules,
+            message_order=self.message_order,
         )
 
 
@@ -732,6 +751,7 @@ def function(
     tool: bool | str = False,
     strict: bool = False,
     rules: Rules | None = None,
+    message_order: MessageOrder | None = None,
 ) -> _FunctionDecorator: ...
 def function(
     body: Callable[..., Any] | None = None,
@@ -745,6 +765,7 @@ def function(
     tool: bool | str = False,
     strict: bool = False,
     rules: Rules | None = None,
+    message_order: MessageOrder | None = None,
 ) -> Any:
     """Declares a durable function.
 
@@ -768,11 +789,14 @@ def function(
         rules: The release whose rules new executions follow; "0.4" by default. Under "0.3", a return cancels the open
             children, a call that equals a dropped call is new work, and the function's result has no type tags. A step
             result that cannot be stored fails its call, and a trigger's input is unwrapped only if it does not fit.
+        message_order: The winner of a wait on several signals or requests that have already arrived. With "arrival",
+            the default, the oldest message wins. With "code", the wait that the code made first wins, and
+            `asyncio.wait` lists every finished task as done. An execution keeps its order until it is restarted.
 
     Raises:
         TypeError, ValueError: The body or an option is invalid.
     """
-    decorate = _FunctionDecorator(name, version, dropped, on_continue, triggers, tool, strict, rules)
+    decorate = _FunctionDecorator(name, version, dropped, on_continue, triggers, tool, strict, rules, message_order)
     return decorate if body is None else decorate(body)
 
 

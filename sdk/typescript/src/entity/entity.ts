@@ -25,8 +25,11 @@ export interface Method<State, In, Out> {
 /** Options of {@link method}, besides the `input` and `output` schemas. */
 export type MethodOptions = Pick<FunctionOptions, 'version' | 'dropped' | 'tool'>
 
-/** Options of {@link entity}. `strict`, `rules` and `version` apply to all methods. A method can override `version`. */
-export interface EntityOptions extends Pick<FunctionOptions, 'strict' | 'rules' | 'version'> {
+/**
+ * Options of {@link entity}. `strict`, `rules`, `messageOrder` and `version` apply to all methods. A method can override
+ * `version`.
+ */
+export interface EntityOptions extends Pick<FunctionOptions, 'strict' | 'rules' | 'messageOrder' | 'version'> {
   /**
    * Checks the state before and after each call. It does not convert the state, so unknown fields are preserved.
    * Without a schema, each field must be null or have the JSON type of its default.
@@ -114,7 +117,7 @@ export function entity<State extends object, Methods extends Record<string, Defi
 export function entity(type: string, defaults: object, methods: object, options: EntityOptions = {}): unknown {
   return validated(entity, `entity ${type}`, () => {
     checkType(type)
-    checkKeys(options, ['schema', 'strict', 'rules', 'version', 'stateVersion', 'migrate'])
+    checkKeys(options, ['schema', 'strict', 'rules', 'messageOrder', 'version', 'stateVersion', 'migrate'])
     checkStateVersion(options)
     checkSchema('schema', options.schema)
     if (!isObject(defaults) || '~standard' in defaults) {
@@ -123,17 +126,21 @@ export function entity(type: string, defaults: object, methods: object, options:
     if (!isObject(methods) || Object.keys(methods).length === 0) {
       throw new TypeError('the third argument must be an object with at least one method')
     }
-    const { schema, strict, rules, version, stateVersion = 1, migrate } = options
+    const { schema, strict, rules, messageOrder, version, stateVersion = 1, migrate } = options
     const owner = { type, defaults: encodeObject(defaults), schema, strict, stateVersion, migrate }
     const location = callerOf(entity)
     const specs = new Map(
       Object.keys(methods).map((name) => [
         name,
-        { ...localMethod(owner, methods, name, version), location, strict, rules },
+        { ...localMethod(owner, methods, name, version), location, strict, rules, messageOrder },
       ]),
     )
     const handle = (key: string) => createHandle(owner, key, (name) => specs.get(name))
-    const target: Spec = { ...describe('function', type, { strict, rules }), location, methods: [...specs.values()] }
+    const target: Spec = {
+      ...describe('function', type, { strict, rules, messageOrder }),
+      location,
+      methods: [...specs.values()],
+    }
     return register(Object.assign(Object.defineProperty(handle, 'name', { value: type }), { [spec]: target }))
   })
 }

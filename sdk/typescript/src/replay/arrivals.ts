@@ -1,6 +1,6 @@
 import { CallKind, CallNote_Kind as Note, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
 import { Call, type Path, Slot } from './branch.js'
-import { type CallRecord, compareOrder, deliveryEntry, type Order, usesInbox } from './journal.js'
+import { type CallRecord, compareOrder, deliveryEntry, inboxName, type Order, usesInbox } from './journal.js'
 import { LazyMap, LazySet, LazyWeakMap } from './lazy.js'
 import type { Machine } from './machine.js'
 import { hasLost, mayHaveLost, type NativeRace } from './races.js'
@@ -23,6 +23,10 @@ export class Arrivals {
   reported = 0
   /** A result is held back, so the function must run again before it is suspended. */
   holding = false
+  /** The first message that has won a race only because of the arrival order, and its rival. */
+  difference: { winner: string; loser: string } | undefined
+  /** The message that a wait has returned since the last delivery, and the slots that were deferred before it. */
+  private lastTaken: { record: CallRecord; passed: Slot[] } | undefined
   /** The run has waited for a signal or a request. */
   private used = false
   private closing = false
@@ -69,6 +73,7 @@ export class Arrivals {
 
   trackDelivery({ entry, deliverAt, arrival }: CallRecord): void {
     if (!this.used) return
+    this.lastTaken = undefined
     const peak = { entry, deliverAt, arrival, delivery: ++this.deliveries }
     this.peaks.length = this.peaks.findLastIndex((other) => compareOrder(other, peak) > 0) + 1
     this.peaks.push(peak)
@@ -95,6 +100,32 @@ export class Arrivals {
 
   trackRace(race: NativeRace): void {
     this.races.set(this.machine.path, race)
+  }
+
+  /** Sets difference if one of the losers of a race would have beaten the last message under the code order. */
+  compareOrders(losers: Iterable<unknown>): void {
+    if (!this.lastTaken || this.difference) return
+    const { record: winner, passed } = this.lastTaken
+    for (const loser of losers) {
+      const slot = loser instanceof Promise ? this.settled.get(loser)?.proxy : loser
+      if (!(slot instanceof Slot)) continue
+      const record = slot instanceof Call ? slot.record : slot.lastRead
+      if (!record || !usesInbox(record.kind) || inboxName(record) === inboxName(winner)) continue
+      if (slot.taken && !record.dropped) continue
+      const overtaken = record.overtaken && slot.serial < (winner.slot?.serial ?? 0)
+      const precedes = overtaken || (record.arrival && record.entry < winner.entry)
+      // Among ended slots, the first one that the race waits for would win.
+      if (slot.ended > 0 && !record.dropped ? passed.includes(slot) : precedes) {
+        this.difference ??= { winner: winner.name, loser: record.name }
+      }
+    }
+  }
+
+  /** Compares the orders for a native race that has settled, including the waits of its pending promises. */
+  compareRace(race: NativeRace, contenders: unknown[]): void {
+    if (!this.lastTaken || this.difference) return
+    this.compareOrders(contenders)
+    if (race.pending > 0) this.compareOrders([...this.waits.keys()].filter(({ races }) => races.includes(race)))
   }
 
   /** Reports whether a wait for an ended slot must yield. Otherwise the wait takes the slot. */
@@ -185,6 +216,9 @@ export class Arrivals {
     this.contenders.delete(slot)
     if (record.slot) this.contenders.delete(record.slot)
     if (record.arrival === this.takenUpTo + 1) this.takenUpTo++
+    if (!record.arrival || record === this.lastTaken?.record) return
+    const deferred = [...this.deferred]
+    this.lastTaken = { record, passed: deferred.includes(slot) ? deferred.slice(0, deferred.indexOf(slot)) : deferred }
   }
 
   /** Returns a slot that represents a settled promise in races. */

@@ -103,7 +103,7 @@ export class Journal {
       if (entry <= this.known || this.ahead.has(entry)) continue
       const record = this.open.get(ref)
       const result = { id, entry, outcome, output, reason, request, unvalidated, unknownOutcome, refused, sameAs }
-      if (record) this.close(Object.assign(record, result, { arrival: call.arrival }))
+      if (record) this.close(Object.assign(record, result, { arrival: call.arrival, overtaken: call.overtaken }))
       else if (call.kind === CallKind.CANCELLATION) this.push(call)
       this.arrive(entry)
     }

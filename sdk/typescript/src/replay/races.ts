@@ -27,6 +27,7 @@ export function observeRaces(): void {
       if (!machine || !items?.[Symbol.iterator]) return method.call(self, items)
       const contenders = [...items]
       if (name === 'allSettled') machine.branches.labelBatch(contenders)
+      else machine.signals.noteReadyLosers(contenders)
       const combine = () => {
         const result = method.call(self, name === 'allSettled' ? contenders : machine.arrivals.orderRace(contenders))
         return name === 'allSettled' ? result : observe(machine, contenders, result)
@@ -72,6 +73,7 @@ function observe(machine: Machine, contenders: unknown[], result: Promise<unknow
   if (promises.length > 0) for (const slot of machine.created.splice(0)) slot.races = [...slot.races, race]
   const settled = () => {
     race.settled = true
+    machine.arrivals.compareRace(race, contenders)
     for (const promise of pending) machine.lostSignals.noteLoss(promise)
     machine.path.races = machine.path.races.filter((other) => !leaves.has(other))
     for (const contender of contenders) {

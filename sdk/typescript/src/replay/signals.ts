@@ -29,6 +29,8 @@ export class Signals {
   private readonly serials = new LazyMap<string, number>()
   /** Waits whose signal only a rejected Promise.all has read. */
   private readonly discarded = new LazySet<Call>()
+  /** The wait of each name whose signal only a lost native race has read, with its wait count after that race. */
+  private readonly passedOver = new LazyMap<string, { slot: Call; waitCount: number }>()
   /** Waits that a canceled branch has stopped awaiting. */
   private readonly interrupted: Call[] = []
   /** Dropped waits that the code has awaited again. */
@@ -45,6 +47,31 @@ export class Signals {
     this.machine.lostSignals.noteWait(slot)
     this.serials.set(inboxName(slot.call), slot.serial)
     this.newest.set(inboxName(slot.call), slot)
+    const loser = this.takePassedOver(inboxName(slot.call))
+    if (!loser || !slot.record.unsent) return
+    loser.losses = loser.waitCount
+    this.discarded.add(loser)
+    this.release(loser, slot)
+  }
+
+  /**
+   * Notes the ready signals that follow the first ready argument of a native race. The race reads them although they
+   * cannot win. In arrival order, they are deferred instead.
+   */
+  noteReadyLosers(items: unknown[]): void {
+    if (this.unread.size === 0) return
+    const ready = items.filter((item): item is Call => item instanceof Call && item.ended > 0 && !item.failed)
+    for (const slot of this.unreadAmong(ready)) {
+      if (slot === ready[0] || slot.call.kind !== CallKind.SIGNAL || slot.record.arrival) continue
+      this.passedOver.set(inboxName(slot.call), { slot, waitCount: slot.waitCount + 1 })
+    }
+  }
+
+  /** Removes and returns the wait of a name that a race has passed over, unless the code has awaited it since. */
+  private takePassedOver(name: string): Call | undefined {
+    const entry = this.passedOver.get(name)
+    this.passedOver.delete(name)
+    return entry && entry.slot.waitCount === entry.waitCount && isReleasable(entry.slot) ? entry.slot : undefined
   }
 
   delete(slot: Call): void {
@@ -73,8 +100,12 @@ export class Signals {
     for (const [name, { waiters }] of this.newest) if (waiters.length > 0) this.newest.delete(name)
   }
 
-  /** Returns the signals that a rejected Promise.all has discarded to the inbox. */
+  /** Returns the signals that a rejected Promise.all has discarded, or that a race has passed over, to the inbox. */
   dropDiscarded(): void {
+    for (const name of this.passedOver.keys()) {
+      const loser = this.takePassedOver(name)
+      if (loser) this.discarded.add(loser)
+    }
     for (const { record } of this.discarded) this.machine.drop(record)
   }
 
@@ -96,6 +127,7 @@ export class Signals {
   }
 
   noteInterrupted(slots: Slot[]): void {
+    this.machine.arrivals.compareOrders(slots)
     this.interrupted.push(...slots.filter(isInboxWait))
   }
 

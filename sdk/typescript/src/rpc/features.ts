@@ -19,6 +19,7 @@ export type Feature =
   | 'repairs'
   | 'builds'
   | 'compensation_selection'
+  | 'message_order'
 
 const descriptions: Partial<Record<Feature, string>> = {
   interaction: ' (requests, entities, callbacks, delays and call options)',

@@ -54,6 +54,7 @@ export interface StepRegistration {
 
 export interface FunctionRegistration {
   strict?: boolean | undefined
+  messageOrder?: 'arrival' | 'code' | undefined
   name: string
   version: number
   location?: string
@@ -141,6 +142,7 @@ export interface Advance {
   /** The options of the function. */
   rules?: FunctionRules | undefined
   strict?: boolean | undefined
+  codeOrder?: boolean | undefined
   ending?: Ending | undefined
 }
 

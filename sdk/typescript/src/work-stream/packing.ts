@@ -8,7 +8,7 @@ export type PackedEvent = ReturnType<typeof packEvent>
 export function packCommand(command: Command) {
   if (command.type === 'release' && !command.verdict && !command.holdsSlot) return command.handle
   if (command.type !== 'advance') return command
-  const { known, done, calls, drops, interrupts, notes, partial, ending, rules, strict } = command.advance
+  const { known, done, calls, drops, interrupts, notes, partial, ending, rules, strict, codeOrder } = command.advance
   const lists = drops.length + interrupts.length + notes.length > 0 ? ([drops, interrupts, notes] as const) : undefined
   return [
     command.handle,
@@ -21,19 +21,32 @@ export function packCommand(command: Command) {
     ending,
     rules,
     strict,
+    codeOrder,
   ] as const
 }
 
 export function unpackCommand(packed: PackedCommand): Command {
   if (typeof packed === 'number') return { type: 'release', handle: packed, verdict: undefined }
   if ('type' in packed) return packed
-  const [handle, known, step, output = '', calls, lists, partial, ending, rules, strict] = packed
+  const [handle, known, step, output = '', calls, lists, partial, ending, rules, strict, codeOrder] = packed
   const [drops, interrupts, notes] = lists ?? [[], [], []]
   const done = step === undefined ? undefined : { handle: step, output }
   return {
     type: 'advance',
     handle,
-    advance: { known, done, calls: calls.map(unpackCall), drops, interrupts, notes, partial, ending, rules, strict },
+    advance: {
+      known,
+      done,
+      calls: calls.map(unpackCall),
+      drops,
+      interrupts,
+      notes,
+      partial,
+      ending,
+      rules,
+      strict,
+      codeOrder,
+    },
   }
 }
 

@@ -18,6 +18,9 @@ export async function sendRegistration(
   registration: Registration,
   options: CallOptions,
 ): Promise<Declaration[]> {
+  for (const { messageOrder } of registration.functions) {
+    if (messageOrder) await requireFeature(connection, messageOrder === 'code' ? 'message_order' : 'repairs', options)
+  }
   if (registration.build) return registerBuild(connection, registration, options)
   const { steps, functions, domain = '' } = registration
   if (steps.some(({ defaults }) => defaults)) await requireFeature(connection, 'step_defaults', options)

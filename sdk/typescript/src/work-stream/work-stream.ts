@@ -268,7 +268,7 @@ export class WorkStream {
   }
 
   private advance(lease: Lease, advance: Advance): void {
-    const { known, done, calls, drops, interrupts, notes, partial, ending, rules, strict } = advance
+    const { known, done, calls, drops, interrupts, notes, partial, ending, rules, strict, codeOrder } = advance
     lease.requesting = true
     lease.known = known + (done ? 1 : 0)
     const step = done && this.leases.get(done.handle)
@@ -291,6 +291,7 @@ export class WorkStream {
       protocol,
       rules,
       strict,
+      codeOrder,
       then: ending,
     }
     this.report(lease, { case: 'advance', value }, bytes).done = step

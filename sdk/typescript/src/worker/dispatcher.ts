@@ -188,8 +188,9 @@ export class Dispatcher {
   }
 
   /** Logs each problem in the code of a function once. */
-  warnOfCode({ target, rulesWarning, warnings }: Activation): void {
+  warnOfCode({ target, rulesWarning, orderWarning, warnings }: Activation): void {
     if (rulesWarning) this.warnOnce(target.name, rulesWarning)
+    if (orderWarning) this.warnOnce(`${target.name} message order`, orderWarning)
     for (const warning of warnings) this.warnOnce(warning, `${target.name}: ${warning}`)
   }
 

@@ -286,6 +286,7 @@ export class FunctionRun {
     advance.partial ||= code.arrivals.holding
     advance.strict = strict
     advance.rules = rulesOf(this.target)
+    advance.codeOrder = this.target.messageOrder === 'code'
     for (const { inline, name, domain } of advance.calls) {
       if (!inline || domain || dispatcher.catalog.queues.has(name)) continue
       const advice = 'declare it before the worker starts, and include it in the serve option'

@@ -23,6 +23,7 @@ var config struct {
 		Version, Variant int
 		Dropped          []string
 		Requests         bool
+		MessageOrder     string
 		Triggers         []struct {
 			Name, Cron, Event, Condition, Key string
 			Input                             any
@@ -112,6 +113,9 @@ func deny(name string) pawl.Middleware {
 func declare() {
 	for _, f := range config.Functions {
 		opts := []pawl.FunctionOption{pawl.Version(f.Version), pawl.Dropped(f.Dropped...)}
+		if f.MessageOrder != "" {
+			opts = append(opts, pawl.MessageOrder(f.MessageOrder))
+		}
 		for _, t := range f.Triggers {
 			if t.Cron != "" {
 				opts = append(opts, pawl.Cron(t.Name, t.Cron, pawl.CronInput(t.Input)))

@@ -403,7 +403,13 @@ def declare_step(
 
 
 def declare_function(
-    name: str, version: int, variant: int, dropped: list[str], triggers: Sequence[Any] = (), requests: bool = False
+    name: str,
+    version: int,
+    variant: int,
+    dropped: list[str],
+    triggers: Sequence[Any] = (),
+    requests: bool = False,
+    order: Any = None,
 ) -> None:
     def blocking(test: str, script: Any) -> Any:
         return run_blocking(Scope(test, variant, function=name).eval(script))
@@ -412,7 +418,7 @@ def declare_function(
         return await Scope(test, variant, function=name).eval(script)
 
     declared = [pawl.Cron(t["name"], t["cron"], input=t["input"]) if "cron" in t else pawl.Event(**t) for t in triggers]
-    declare = pawl.function(name=name, version=version, dropped=dropped, triggers=declared)
+    declare = pawl.function(name=name, version=version, dropped=dropped, triggers=declared, message_order=order)
     FUNCTIONS[name] = declare(awaiting if ASYNC else blocking)
     if requests:
         REQUESTS[name, "ask"] = pawl.request(name, "ask", returns=Any, starts=True)
@@ -451,7 +457,7 @@ def print_stall(stall: pawl.Stall) -> None:
 
 
 for function in CONFIG["functions"]:
-    declare_function(**function)
+    declare_function(order=function.pop("messageOrder", None), **function)
 for step in CONFIG["steps"]:
     declare_step(**step)
 for entity in CONFIG.get("entities") or ():

@@ -270,8 +270,8 @@ const denyingMiddleware = (name) => (attempt, next) => {
 const interpret = (scope, { test, script }) =>
   evaluate({ ...scope, test, index: 0, futures: new Map(), notes: [] }, script)
 
-for (const { name, version, variant, dropped, triggers, requests: hasRequests } of config.functions) {
-  const options = { version, dropped, triggers: triggers?.map(toTrigger) }
+for (const { name, version, variant, dropped, triggers, messageOrder, requests: hasRequests } of config.functions) {
+  const options = { version, dropped, messageOrder, triggers: triggers?.map(toTrigger) }
   const body = (input) => interpret({ fn: name, variant }, input)
   functions.set(name, pawl.fn(name, options, body))
   if (!hasRequests) continue

@@ -1677,7 +1677,7 @@ func (*ListFeaturesRequest) Descriptor() ([]byte, []int) {
 
 type ListFeaturesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Any of builds, checkpoints, compensation_selection, inline_steps, interaction, repairs,
+	// Any of builds, checkpoints, compensation_selection, inline_steps, interaction, message_order, repairs,
 	// request_context, rerun_all_later, rerun_result, skipped_time, step_defaults, task_logs, tools and triggers.
 	Features      []string `protobuf:"bytes,1,rep,name=features,proto3" json:"features,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2206,9 +2206,12 @@ type RecordedCall struct {
 	// An operator has declared the call to be the same work as the record with this reference name.
 	SameAs string `protobuf:"bytes,27,opt,name=same_as,json=sameAs,proto3" json:"same_as,omitempty"`
 	// SIGNAL, REQUEST: the number of the received message among all messages of the execution, from 1.
+	// It is 0 if the execution follows the code order.
 	Arrival uint32 `protobuf:"varint,40,opt,name=arrival,proto3" json:"arrival,omitempty"`
 	// From the note REORDERED. If it is not 0, it replaces entry in the order of delivery.
-	DeliverAt     uint32 `protobuf:"varint,41,opt,name=deliver_at,json=deliverAt,proto3" json:"deliver_at,omitempty"`
+	DeliverAt uint32 `protobuf:"varint,41,opt,name=deliver_at,json=deliverAt,proto3" json:"deliver_at,omitempty"`
+	// SIGNAL, REQUEST: a later wait got a lower entry, because its message was older. A drop keeps this flag.
+	Overtaken     bool `protobuf:"varint,74,opt,name=overtaken,proto3" json:"overtaken,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2446,6 +2449,13 @@ func (x *RecordedCall) GetDeliverAt() uint32 {
 	return 0
 }
 
+func (x *RecordedCall) GetOvertaken() bool {
+	if x != nil {
+		return x.Overtaken
+	}
+	return false
+}
+
 // Journal holds recorded calls of one execution.
 type Journal struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2651,7 +2661,10 @@ type AdvanceReport struct {
 	// The rules that the code selects. The execution keeps those of its first report.
 	Rules FunctionRules `protobuf:"varint,14,opt,name=rules,proto3,enum=pawl.api.v1.FunctionRules" json:"rules,omitempty"`
 	// The function is strict.
-	Strict        bool `protobuf:"varint,15,opt,name=strict,proto3" json:"strict,omitempty"`
+	Strict bool `protobuf:"varint,15,opt,name=strict,proto3" json:"strict,omitempty"`
+	// Waits whose messages are already in the inbox end in the order of the calls, and not in arrival
+	// order. The execution keeps the choice of its first report. A report without rules implies it.
+	CodeOrder     bool `protobuf:"varint,74,opt,name=code_order,json=codeOrder,proto3" json:"code_order,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2804,6 +2817,13 @@ func (x *AdvanceReport) GetRules() FunctionRules {
 func (x *AdvanceReport) GetStrict() bool {
 	if x != nil {
 		return x.Strict
+	}
+	return false
+}
+
+func (x *AdvanceReport) GetCodeOrder() bool {
+	if x != nil {
+		return x.CodeOrder
 	}
 	return false
 }
@@ -3645,7 +3665,7 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\vKeyConflict\x12\b\n" +
 	"\x04JOIN\x10\x00\x12\b\n" +
 	"\x04FAIL\x10\x01\x12\x13\n" +
-	"\x0fFAIL_IF_RUNNING\x10\x02\"\xc6\a\n" +
+	"\x0fFAIL_IF_RUNNING\x10\x02\"\xe4\a\n" +
 	"\fRecordedCall\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x10\n" +
 	"\x03ref\x18\x02 \x01(\tR\x03ref\x12)\n" +
@@ -3677,7 +3697,8 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\asame_as\x18\x1b \x01(\tR\x06sameAs\x12\x18\n" +
 	"\aarrival\x18( \x01(\rR\aarrival\x12\x1d\n" +
 	"\n" +
-	"deliver_at\x18) \x01(\rR\tdeliverAt\"X\n" +
+	"deliver_at\x18) \x01(\rR\tdeliverAt\x12\x1c\n" +
+	"\tovertaken\x18J \x01(\bR\tovertaken\"X\n" +
 	"\aOutcome\x12\b\n" +
 	"\x04OPEN\x10\x00\x12\r\n" +
 	"\tCOMPLETED\x10\x01\x12\n" +
@@ -3699,7 +3720,7 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x05input\x18\x03 \x01(\tR\x05input\x12\x1d\n" +
 	"\n" +
 	"value_seed\x18\x04 \x01(\fR\tvalueSeed\x12\x16\n" +
-	"\x06loaded\x18\x05 \x01(\bR\x06loaded\"\x83\x05\n" +
+	"\x06loaded\x18\x05 \x01(\bR\x06loaded\"\xa2\x05\n" +
 	"\rAdvanceReport\x12\x14\n" +
 	"\x05known\x18\x01 \x01(\rR\x05known\x12+\n" +
 	"\x04done\x18\x02 \x01(\v2\x17.pawl.api.v1.StepResultR\x04done\x12*\n" +
@@ -3718,7 +3739,9 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x05notes\x18\f \x03(\v2\x15.pawl.api.v1.CallNoteR\x05notes\x12\x18\n" +
 	"\apartial\x18\r \x01(\bR\apartial\x120\n" +
 	"\x05rules\x18\x0e \x01(\x0e2\x1a.pawl.api.v1.FunctionRulesR\x05rules\x12\x16\n" +
-	"\x06strict\x18\x0f \x01(\bR\x06strictB\x06\n" +
+	"\x06strict\x18\x0f \x01(\bR\x06strict\x12\x1d\n" +
+	"\n" +
+	"code_order\x18J \x01(\bR\tcodeOrderB\x06\n" +
 	"\x04then\"\x91\x02\n" +
 	"\bCallNote\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12.\n" +

@@ -44,12 +44,27 @@ class AbandonedWaits:
         self.unread_branches: dict[Promise, Record] = {}  # These returned a value directly after reading a message.
         self._waits: dict[Promise, None] = {}
         self._resumed: dict[Promise, None] = {}  # waits that the code has polled, or has awaited again
+        self._passed_over: dict[tuple[int, str], Promise] = {}  # by kind and name; see pass_over
 
-    def add(self, machine: Machine, promise: Promise) -> None:
-        """Notes that a waiter has given up on a promise."""
+    def add(self, machine: Machine, promise: Promise, selected: bool = False) -> None:
+        """Notes that a waiter has given up on a promise. selected means that the same wait has returned another one."""
         if promise.reads_inbox:
+            machine.arrivals.compare_orders(promise, selected)
             promise.min_order = machine.arrivals.highest_order
             self._waits[promise] = None
+
+    def pass_over(self, promise: Promise) -> None:
+        """Notes that a race has read a ready message that has lost. In arrival order, the race defers it instead."""
+        unnumbered = promise.reads_inbox and not _record(promise).arrival
+        if unnumbered and promise.call is not None and not promise.call.replies_on_read:
+            self._passed_over[_name(promise)] = promise
+
+    def return_passed_over(self, machine: Machine, name: tuple[int, str], is_new: bool = True) -> None:
+        """Returns a message that only a lost race has read to the inbox, unless a recorded wait has skipped it."""
+        promise = self._passed_over.pop(name, None)
+        if is_new and promise is not None and promise.reads == 1 and _record(promise).outcome == COMPLETED:
+            promise.reads = 0
+            self._drop(machine, promise)
 
     def track_result(self, machine: Machine, branch: Promise, value: object) -> None:
         record = branch.last_read
@@ -60,6 +75,10 @@ class AbandonedWaits:
 
     def before_continue(self, machine: Machine) -> None:
         """Returns unread messages to the inbox. A strict function stalls if a losing branch has consumed one."""
+        for name in list(self._passed_over):
+            self.return_passed_over(machine, name)
+        for task in machine.arrivals.discarded_tasks():
+            self.return_message(machine, task)
         for promise in filter(_is_releasable, self._waits):
             self._restore_owner(machine, promise)
         for branch, record in self.unread_branches.items():
@@ -68,6 +87,19 @@ class AbandonedWaits:
                     f"the strict function continues, but has not read the result of a branch or task that consumed "
                     f"the message {record.ref}; read the result of each one that is done() before continue_with"
                 )
+
+    def return_message(self, machine: Machine, task: Promise) -> bool:
+        """Returns the message of a canceled task to the inbox if that is invisible to the code. Reports whether it did.
+
+        A replay finds the wait dropped, so the task is still pending when the code cancels it.
+        """
+        wait = task.returnable
+        if wait is None or wait.reads != 1 or wait.call is None or wait.call.replies_on_read:
+            return False
+        task.returnable, task.last_read, wait.reads = None, None, 0
+        self.unread_branches.pop(task, None)
+        self._drop(machine, wait)
+        return True
 
     def release(self, machine: Machine) -> None:
         """Drops the abandoned waits that precede an awaited one. The run must be idle."""

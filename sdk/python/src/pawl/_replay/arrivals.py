@@ -7,10 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from heapq import heapify, heappop
+from itertools import takewhile
 from operator import attrgetter
 from typing import TYPE_CHECKING
 
-from pawl._replay.records import AGAIN, CANCELLATION, Call, Promise, Record
+from pawl._replay.records import AGAIN, CANCELLATION, INBOX_WAITS, Call, Promise, Record
 from pawl.api.v1.function_pb2 import CallNote
 
 if TYPE_CHECKING:
@@ -25,6 +26,11 @@ def _source(promise: Promise) -> Record | None:
     """Returns the record that determines the order of an ended promise."""
     record = promise.record or promise.last_read
     return record if record and record.entry and promise.ended and not (record.dropped or promise.dropped) else None
+
+
+def _is_unread(task: Promise) -> bool:
+    """Reports whether a task has a result that the code has neither obtained nor begun to wait for."""
+    return not (task.taken or task.waiters or task.callback) and _source(task) is not None
 
 
 def _order(promise: Promise) -> tuple[int, ...]:
@@ -57,6 +63,9 @@ class Arrivals:
         self._taken_up_to = 0  # Waits have returned all messages up to this arrival number.
         self._settled_up_to = 0  # its value when all branches last waited, so that a race takes only one message
         self._closing = False
+        self.difference: tuple[str, str] | None = None  # a message that has won, and one that would win in code order
+        self._last_taken: Record | None = None  # the message that a wait has returned since the last delivery
+        self._passed: list[Promise] = []  # the promises that were deferred before that message
 
     @property
     def highest_order(self) -> tuple[int, int]:
@@ -78,19 +87,48 @@ class Arrivals:
     def discard(self, task: Promise) -> None:
         """Notes that a task or a branch has consumed a message although the code had stopped waiting for it."""
         if not task.taken and (record := task.last_read) and record.arrival:
+            earlier = self._discarded.get((record.kind, record.name), task)
+            if earlier is not task and _is_unread(earlier):  # Returning only the newer message would hide a loss.
+                task.returnable = None
             self._discarded[record.kind, record.name] = task
 
-    def skipped_message(self, call: Call) -> str:
-        """Returns the reason for a stall if a new wait would skip the message of a discarded task."""
+    def discarded_tasks(self) -> list[Promise]:
+        return list(filter(_is_unread, self._discarded.values()))
+
+    def recover_message(self, machine: Machine, call: Call) -> str:
+        """Passes the message that a loser has consumed to a new wait. Returns the reason for a stall if it cannot."""
+        machine.abandoned.return_passed_over(machine, (call.kind, call.name), call.queued)
         task = self._discarded.pop((call.kind, call.name), None)
-        if task is None or task.taken or task.waiters or task.callback or not (call.queued and _source(task)):
+        if task is None or not (call.queued and _is_unread(task)) or machine.abandoned.return_message(machine, task):
             return ""
         return (
             f"the function waits for {call.name} again, but a task or branch that lost an earlier wait has consumed "
             "such a message; pass the pending ones to the next wait, or first read the result of each that is done()"
         )
 
+    def compare_orders(self, loser: Promise, selected: bool = False) -> None:
+        """Sets difference if an inbox wait would have beaten the last message under the code order."""
+        winner, record = self._last_taken, loser.record
+        if winner is None or winner.future is None or record is None or (loser.taken and not loser.dropped):
+            return
+        if loser.ended and not (loser.dropped or selected):  # Among branches, the first waiter would win.
+            differs = loser in self._passed
+        else:
+            overtaken = record.overtaken and loser.serial < winner.future.serial
+            differs = overtaken or (record.arrival > 0 and record.entry < winner.entry)
+        if differs:
+            self.note_difference(record)
+
+    def note_difference(self, record: Record | None) -> None:
+        """Notes that only the arrival order has put the message of a record after the last one."""
+        winner = self._last_taken
+        if self.difference or winner is None or record is None or record.kind not in INBOX_WAITS:
+            return
+        if (record.kind, record.name) != (winner.kind, winner.name):
+            self.difference = winner.name, record.name
+
     def track_delivery(self, record: Record) -> None:
+        self._last_taken = None
         while self._peaks and self._peaks[-1][1] <= record.order:
             self._peaks.pop()
         self._deliveries += 1
@@ -116,6 +154,9 @@ class Arrivals:
         if self.used and (record := _source(promise)):
             self._contenders.pop(promise, None)
             self._taken_up_to += record.arrival == self._taken_up_to + 1
+            if record.arrival and record is not self._last_taken:
+                self._last_taken = record
+                self._passed = list(takewhile(lambda other: other is not promise, self._deferred))
 
     def first_ready(self, machine: Machine, promises: Sequence[Promise]) -> Promise | None:
         """Returns the promise that a wait can return without yielding."""
@@ -166,8 +207,8 @@ class Arrivals:
         if upcoming is not None and upcoming < record:
             return False
         self.track_delivery(record)
-        del self._deferred[awaited[0]]
         self.wake_waiters(awaited[0])
+        self._deferred.pop(awaited[0], None)
         return True
 
     def resume_all(self) -> bool:

@@ -125,6 +125,26 @@ class _Task(asyncio.Task[Any]):
     deferred = False  # asyncio.wait may have listed the task as pending although it had finished.
     wrapped: Promise | None = None  # the promise of the pawl.Future that asyncio has wrapped in this task
     only_feeds_gather = False  # gather has created the task for a call or a future, so it runs no application code.
+    only_waits = False  # The task runs no application code, and the code has not seen that it has finished.
+
+    def done(self) -> bool:
+        if (finished := super().done()) and self.only_waits and not _called_from("asyncio.", "pawl."):
+            self.note_observed()
+        return finished
+
+    def cancelled(self) -> bool:
+        if self.only_waits and super().done() and not _called_from("asyncio.", "pawl."):
+            self.note_observed()
+        return super().cancelled()
+
+    def add_done_callback(self, callback: Any, /, *, context: Any = None) -> None:
+        if self.only_waits and not _called_from("asyncio.", "pawl."):
+            self.note_observed()
+        super().add_done_callback(callback, context=contextvars.copy_context() if context is None else context)
+
+    def note_observed(self) -> None:
+        """Makes the task's message final, because a replay without that message could take another path."""
+        self.only_waits, self.branch.promise.returnable = False, None
 
     def __await__(self) -> Generator[Any, None, Any]:
         try:
@@ -162,6 +182,8 @@ class _Task(asyncio.Task[Any]):
 
     def cancel(self, msg: Any = None) -> bool:
         if self.deferred:
+            if self.only_waits and super().exception() is None:
+                self.branch.promise.returnable = self.branch.last_awaited
             self.branch.machine.arrivals.discard(self.branch.promise)
         if not _called_from("anyio."):
             return self._cancel(msg)
@@ -313,7 +335,12 @@ def _order_wait() -> None:
             _mark_supervised(sys._getframe(1).f_back, fs)
         if timeout is not None and isinstance(loop, EventLoop):
             timeout = _stable_timeout(sys._getframe(1).f_back, timeout)
-        if not isinstance(loop, EventLoop) or return_when != asyncio.FIRST_COMPLETED:
+        if not isinstance(loop, EventLoop):
+            return await original(fs, timeout, return_when, loop)
+        if return_when != asyncio.FIRST_COMPLETED:
+            for task in fs:
+                if isinstance(task, _Task) and task.branch.promise.returnable is None:  # It has not been canceled.
+                    task.note_observed()
             return await original(fs, timeout, return_when, loop)
         tasks = {f.branch.promise: f for f in fs if isinstance(f, _Task) and not f.branch.promise.callback}
         deferred = loop.machine.arrivals.defer_among(loop.machine, list(tasks))
@@ -331,9 +358,21 @@ def _order_wait() -> None:
             if task in done and (reader := current_branch.get()) is not None:
                 reader.scope.depend_on(task.branch.scope)
                 loop.machine.arrivals.take(promise)
+        for promise in sorted(tasks, key=lambda promise: promise.serial):
+            if tasks[promise] not in done:
+                _compare_orders(tasks[promise])
         return done, set(fs) - done
 
     vars(asyncio.tasks)["_wait"] = wait
+
+
+def _compare_orders(pending: _Task) -> None:
+    """Checks whether asyncio.wait would have listed a pending task as done under the code order."""
+    branch = pending.branch
+    if pending.deferred:
+        branch.machine.arrivals.note_difference(branch.promise.last_read)
+    elif branch.last_awaited is not None and not branch.last_awaited.ended:
+        branch.machine.arrivals.compare_orders(branch.last_awaited)
 
 
 def _mark_supervised(caller: FrameType | None, tasks: Any) -> None:
@@ -492,8 +531,9 @@ class EventLoop(_Base):  # type: ignore[misc]
         task.branch = branch
         task.add_done_callback(_Task.end_branch)
         frame, task.wrapped = _combinator(), _wrapped_promise(coro)
+        task.only_waits = task.wrapped is not None or hasattr(coro, "is_pawl_call")
         if frame is not None and frame.f_code is _GATHER:
-            task.only_feeds_gather = task.wrapped is not None or hasattr(coro, "is_pawl_call")
+            task.only_feeds_gather = task.only_waits
         shielded = frame is not None and frame.f_code is _SHIELD
         self.machine.attach(parent, branch, self._item(parent, frame) if parent and frame and not shielded else None)
         branch.shields += shielded

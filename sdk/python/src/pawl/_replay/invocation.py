@@ -58,6 +58,7 @@ class Code:
     strict_steps: Collection[str] = ()  # the names of the strict steps that the worker serves
     state_version: StateVersion = FIRST_VERSION
     sampler: CodeSampler | None = None
+    message_order: str | None = None
 
     @functools.cached_property
     def selected_rules(self) -> FunctionRules:
@@ -70,6 +71,16 @@ class Code:
         return (
             f"function {self.name} {behavior}, which Pawl 0.3 and 0.4 handle differently; "
             'declare it with strict=True, rules="0.3" or rules="0.4"'
+        )
+
+    def order_warning(self, difference: tuple[str, str] | None) -> str:
+        """Returns a warning if the function selects no message order, although the order has decided a wait."""
+        if difference is None or self.message_order:
+            return ""
+        return (
+            f'function {self.name} receives the message "{difference[0]}" before "{difference[1]}" because it is '
+            'older; declare it with message_order="arrival" to keep this, or message_order="code" to let the earlier '
+            "wait win"
         )
 
 

@@ -310,7 +310,7 @@ class Machine:
             self.abandoned.newest[call.kind, call.name] = promise.serial
             if promise.record.outcome != DROPPED:
                 self.arrivals.track_wait(promise, call.queued)
-            if reason := self.arrivals.skipped_message(call):
+            if reason := self.arrivals.recover_message(self, call):
                 self.abort(branch, reason)
         elif error is not None and call.kind in EFFECTS:
             vars(error).setdefault(CLEANUP_CALLS, []).append(promise.record)
@@ -392,7 +392,7 @@ class Machine:
         finally:
             for promise in promises:
                 if promise is not winner:
-                    self.abandoned.add(self, promise)
+                    self.abandoned.add(self, promise, selected=winner is not None)
         if not winner.dropped:
             branch.promise.last_read = winner.record or winner.last_read or branch.promise.last_read
         self.mark_read(branch, winner)

@@ -36,6 +36,8 @@ FINISHED_RUN = "a recorded run of the agent"  # starts the reason for a stall, w
 PROTOCOL = 2
 RULES_0_3, RULES_0_4 = pb.FUNCTION_RULES_V0_3, pb.FUNCTION_RULES_V0_4
 RULES = {"0.3": RULES_0_3, "0.4": RULES_0_4}
+# The values of the option message_order, with the server feature that each needs.
+MESSAGE_ORDERS = {"arrival": "repairs", "code": "message_order"}
 
 OPEN, COMPLETED, DROPPED = pb.RecordedCall.OPEN, pb.RecordedCall.COMPLETED, pb.RecordedCall.DROPPED
 TIMED_OUT, CANCELED = pb.RecordedCall.TIMED_OUT, pb.RecordedCall.CANCELED
@@ -159,6 +161,7 @@ class Record:
     same_as: str = ""
     arrival: int = 0
     deliver_at: int = 0
+    overtaken: bool = False
     order_fixed: bool = False  # A wait has returned the result without yielding, so it must not be reordered.
 
     @classmethod
@@ -189,6 +192,7 @@ class Record:
             self.same_as = call.same_as
         if self.kind in MESSAGE_WAITS or self.kind == REPLY:
             self.request, self.unvalidated = call.request, call.unvalidated and call.outcome == COMPLETED
+            self.overtaken = call.overtaken
 
     @property
     def order(self) -> tuple[int, int]:
@@ -247,6 +251,7 @@ class Promise:
         "polled_after",
         "reads",
         "record",
+        "returnable",
         "scope",
         "serial",
         "taken",
@@ -266,6 +271,7 @@ class Promise:
         self.lost = False  # The code has waited for several promises, and another one ended first.
         self.taken = False  # A wait has returned this promise; see Arrivals.
         self.last_read: Record | None = None  # for a branch: the result that it has read last
+        self.returnable: Promise | None = None  # for a canceled task: its only wait, if no code has seen it finish
         self.reads = 0  # the number of times that the code has obtained the result, or has seen that it is ready
         # For an inbox wait: the highest delivered order when the code last continued without its result.
         self.min_order: tuple[int, int] | None = None

@@ -54,7 +54,8 @@ def check(*declarations: Declaration | type, query: str = "", client: Client | N
     """Replays the open executions that match a query against the given steps and functions, or all declared ones.
 
     It runs no step and changes nothing, so CI can call it before a deployment. It also logs a warning for each
-    function that needs the option `rules` or `strict`, and for each replayed line that reads the system clock.
+    function that needs the option `rules`, `strict` or `message_order`, and for each replayed line that reads the
+    system clock.
 
     For each entity type, it reads up to 10,000 stored states, and the open calls of methods that are not declared.
     A problem that a working deployment can have is a warning, unless the entity is strict or has a state version.
@@ -77,7 +78,7 @@ def check(*declarations: Declaration | type, query: str = "", client: Client | N
     functions = Samplers(TEST_EVENTS, replays=True).attach(functions)
     client, findings = client or default_client(), []
     for name in sorted({code.name for code in functions.values()}):
-        warnings: list[str] = []
+        warnings: dict[str, str] = {}  # the first for each option
         for found in client.search(_open_executions(name, query)):
             stalls, reason = True, f"version {found.version} of the function is not declared"
             if code := functions.get(f"{name}.v{found.version}"):
@@ -86,8 +87,8 @@ def check(*declarations: Declaration | type, query: str = "", client: Client | N
                     stalls, reason = _replay(client, code, found.id, declares(steps, functions.values()), warnings)
             if reason:
                 findings.append(Finding(found.id, name, stalls, reason))
-        if warnings:
-            log.warning("%s", warnings[0])
+        for warning in warnings.values():
+            log.warning("%s", warning)
     return [*findings, *_check_entities(client, list(functions.values()), query)]
 
 
@@ -110,7 +111,7 @@ def _check_entities(client: Client, functions: list[Code], query: str) -> Iterat
                 yield finding
 
 
-def _replay(client: Client, code: Code, id: str, known_names: Declares, warnings: list[str]) -> tuple[bool, str]:
+def _replay(client: Client, code: Code, id: str, known_names: Declares, warnings: dict[str, str]) -> tuple[bool, str]:
     execution = client.call(GetExecutionRequest(execution_id=id)).execution
     request = ListCallsRequest(execution_id=id)
     page = client.call(request).journal
@@ -137,7 +138,9 @@ def _replay(client: Client, code: Code, id: str, known_names: Declares, warnings
     if not reason and ending is not None and ending.kind == "fail" and (machine.matcher.past() or not records):
         reason = f"the function fails: {ending.reason}"
     if warning := code.rules_warning(machine.rules_matter or _background_child(machine)):
-        warnings.append(warning)
+        warnings.setdefault("rules", warning)
+    if warning := code.order_warning(machine.arrivals.difference):
+        warnings.setdefault("message_order", warning)
     machine.unload()
     masked = [text for text in (execution.input, *(record.output for record in records)) if MASKED_VALUE in text]
     if (rejected := _REJECTED_TOOL_CALL.match(fault)) and any(to_json(rejected[1]) in text for text in masked):

@@ -16,6 +16,7 @@ from pawl._replay.invocation import BLOCK_SECONDS, BLOCKED, Code, Invocation
 from pawl._replay.machine import Machine
 from pawl._replay.records import CANCELLATION, PROTOCOL, SLEEP, STEP, Call, Closure
 from pawl._replay.records import Stall as Mismatch
+from pawl._replay.sampler import recent_warnings
 from pawl._threads import log
 from pawl._worker.attempt import Attempt
 from pawl._worker.job import Completion, Job, StepCode, Verdict
@@ -249,6 +250,8 @@ class Driver:
         self._unchecked &= not machine.arrivals.holding  # A replay would not stop at the same point.
         if machine.rules_matter and (warning := self._code.rules_warning(machine.rules_matter)):
             self._work_stream.step_log.warn_once(self._code.name, warning)
+        if machine.arrivals.difference:
+            self._warn_of_order(self._code.order_warning(machine.arrivals.difference))
         while machine.warnings:
             warning = f"{self._code.name}: {machine.warnings.pop()}"
             self._work_stream.step_log.warn_once(warning, warning)
@@ -263,6 +266,10 @@ class Driver:
             self._reload(machine)
         elif not after_run:
             self._wait(machine)
+
+    def _warn_of_order(self, warning: str) -> None:
+        if warning and self._work_stream.step_log.warn_once(f"{self._code.name} message order", warning):
+            recent_warnings.append(warning)
 
     async def _require(self, feature: str) -> None:
         """Delays the next report until the cluster confirms the feature. An older server would ignore new fields."""
@@ -328,6 +335,8 @@ class Driver:
         advance.rules = self._code.selected_rules
         if self._code.strict:  # Each access to a field of a message costs as much as a function call.
             advance.strict = True
+        if self._code.message_order == "code":
+            advance.code_order = True
         if self._done is not None:
             attempt, output = self._done[0].attempt, self._done[1].output
             done, size = advance.done, size_of(output)

@@ -11,7 +11,7 @@ from typing import Any
 from pawl._client.client import Client, default_client
 from pawl._errors import ClusterError, Conflict, cluster_error
 from pawl._replay.invocation import Code
-from pawl._replay.records import PROTOCOL
+from pawl._replay.records import MESSAGE_ORDERS, PROTOCOL
 from pawl._resources import Resources
 from pawl._targets import Function, Step, declared, declared_entities
 from pawl._threads import log, run_to_end
@@ -151,6 +151,7 @@ class Registration:
             try:
                 if function.strict or function.rules == "0.3":
                     await channel.require("repairs")
+                await _require_message_order(channel, function)
                 await self._send_function(channel, request)
             except ClusterError as error:
                 error.message = f"register function {function.name}: {error.message}"
@@ -166,6 +167,8 @@ class Registration:
                 request.domain_steps.append(name)
         try:
             await channel.require("builds")
+            for function, _ in self._functions:
+                await _require_message_order(channel, function)
             response = await channel.call(request)
         except ClusterError as error:
             error.message = f"register build {self._build}: {error.message}"
@@ -220,3 +223,8 @@ class Registration:
                 raise cluster_error("permission_denied", declaration.warning)
             if declaration.warning:
                 log.warning("%s", declaration.warning)
+
+
+async def _require_message_order(channel: Channel, function: Function[..., Any, Any]) -> None:
+    if function.message_order is not None:
+        await channel.require(MESSAGE_ORDERS[function.message_order])

@@ -17,13 +17,14 @@ class StepLog:
         self._lines: dict[str, int] = {}  # requested in this period, by step
         self._warned: set[str] = set()
 
-    def warn_once(self, function: str, message: str) -> None:
-        """Logs only the first message for each function."""
+    def warn_once(self, function: str, message: str) -> bool:
+        """Logs only the first message for each function, and reports whether this one was logged."""
         with self._lock:
             first = function not in self._warned
             self._warned.add(function)
         if first:
             log.warning("%s", message)
+        return first
 
     def warn(self, step: str, message: str, *args: object, error: BaseException | None = None) -> None:
         with self._lock:
