@@ -16,6 +16,8 @@ const (
 	maxWaiting = 256
 	// maxRelatives bounds the executions that are loaded for one command.
 	maxRelatives = 1_000
+	// maxFamilyPasses limits how often one command loads the relatives that State has dropped in the meantime.
+	maxFamilyPasses = 3
 	// maxTries bounds how often one command is retried: its evidence may be outdated each time.
 	maxTries = 8
 	// asyncTimeout bounds the work for a command whose caller does not wait.
@@ -199,14 +201,22 @@ func revives(b fsm.Body) []fsm.ExecID {
 	return load
 }
 
-// loadFamilies loads executions, and the relatives that may continue with them.
+// loadFamilies loads executions, and the relatives that may continue with them. State may drop a relative while its
+// parent is still being loaded, and the plan would then lack it. A single family is therefore checked again.
 func (l *Loader) loadFamilies(ctx context.Context, ids []fsm.ExecID) error {
-	if len(ids) == 0 {
-		return nil
+	for pass := 1; len(ids) > 0; pass++ {
+		if loaded, err := l.loadMissing(ctx, ids); err != nil || !loaded || len(ids) > 1 || pass == maxFamilyPasses {
+			return err
+		}
 	}
+	return nil
+}
+
+// loadMissing is one pass of loadFamilies. It reports whether it has loaded an execution.
+func (l *Loader) loadMissing(ctx context.Context, ids []fsm.ExecID) (loaded bool, _ error) {
 	v := l.node.View()
 	if v.LastLeft() == 0 {
-		return nil
+		return false, nil
 	}
 	past, shelf := l.archive.Past(ctx, v), v.Shelf()
 	seen := map[fsm.ExecID]bool{}
@@ -223,18 +233,19 @@ func (l *Loader) loadFamilies(ctx context.Context, ids []fsm.ExecID) error {
 		if !here {
 			k, err := past.Kept(id)
 			if err != nil {
-				return err
+				return false, err
 			}
 			if k == nil {
 				continue
 			}
 			if err := errors.Join(shelf.Lay(k), l.load(ctx, v, k)); err != nil {
-				return err
+				return false, err
 			}
+			loaded = true
 		}
 		ids = append(ids[:len(ids):len(ids)], shelf.Relatives(id)...)
 	}
-	return nil
+	return loaded, nil
 }
 
 // load restores an execution that is archived as of a View. It is not an error if the execution was deleted
