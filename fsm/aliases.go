@@ -2326,6 +2326,9 @@ const WhySweep = explain.WhySweep
 // WhyTimer is [explain.WhyTimer].
 const WhyTimer = explain.WhyTimer
 
+// WhyUnknownOutcome is [explain.WhyUnknownOutcome].
+const WhyUnknownOutcome = explain.WhyUnknownOutcome
+
 // WhyUnreadMessages is [explain.WhyUnreadMessages].
 const WhyUnreadMessages = explain.WhyUnreadMessages
 

@@ -144,7 +144,9 @@ func restartWithKeyedChild(t *testing.T, pay command.Call, input string) (parent
 		child.complete(child.mustPoll("undo"), `{}`)
 	}
 	parent.failBy("f")
-	wantPlanNote(t, parent.must(&command.RestartExecution{Exec: parent.id}).Plan, "resumes that child")
+	if plan := parent.must(&command.RestartExecution{Exec: parent.id}).Plan; strings.Contains(plan.Summary, "resumes that child") != (pay.CompensatedBy == "") {
+		t.Errorf("got the plan %q, want it to resume only a child that has not compensated", plan.Summary)
+	}
 	parent.resume()
 	call.Input = []byte(input)
 	parent.record(call)

@@ -29,7 +29,7 @@ func (f protocol2Run) correction(ref, input string) *command.RerunExecution {
 	return c
 }
 
-func wantPlanNote(t *testing.T, p *types.RepairPlan, text string) {
+func wantPlanNote(t testing.TB, p *types.RepairPlan, text string) {
 	t.Helper()
 	if !strings.Contains(strings.Join(p.Notes, "\n"), text) {
 		t.Errorf("got the notes %q, want one with %q", p.Notes, text)

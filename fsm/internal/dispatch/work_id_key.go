@@ -16,6 +16,10 @@ import (
 // KeysIdentifyWork is the State version from which this applies.
 const KeysIdentifyWork = command.Version18
 
+// UsedKeysIdentifyNoWork is the State version from which the second execution with a key never gets the identity of the
+// first. Earlier versions miss a first execution that is archived.
+const UsedKeysIdentifyNoWork = command.Version19
+
 const (
 	// GenerationBuckets limits the table KeyGenerations to about 10 MB.
 	GenerationBuckets = 1 << 18
@@ -26,7 +30,7 @@ const (
 )
 
 // SetWorkIDFromKey replaces the identity of an execution that is about to be added, if its key identifies its work.
-// caller is nil unless another execution starts it.
+// caller is nil unless another execution starts it. A child whose key has a holder must keep the identity from its call.
 func SetWorkIDFromKey(s *state.State, e *state.Execution, definition string, strategy command.Strategy, caller *state.Execution) {
 	if e.IdempotencyKey == "" || s.ValueSecret == "" || !s.Since(KeysIdentifyWork) {
 		return
@@ -63,6 +67,19 @@ func SetWorkIDFromKey(s *state.State, e *state.Execution, definition string, str
 	}
 	name := command.Join(s.ValueSecret, state.StartKeyText(key.Name, key.Key))
 	SetWorkID(s, e, DeriveWorkID(command.WorkID{}, WorkOfKey, name, g.Number, uint64(history.Losses), outlived, incarnation))
+}
+
+// RenewReclaimedWorkID gives a refused execution that takes its key back the identity of a new start. Another execution
+// may have used the old identity, and been deleted since. The caller must be allowed to change e.
+func RenewReclaimedWorkID(s *state.State, e *state.Execution) {
+	if !s.Since(UsedKeysIdentifyNoWork) {
+		return
+	}
+	old := e.Work()
+	s.Link(e, func(l *state.Links) { l.Work = command.WorkID{} })
+	if SetWorkIDFromKey(s, e, s.PlanOf(e).Name, command.ReturnExisting, s.ParentOf(e)); e.Lineage().Work.IsZero() {
+		SetWorkID(s, e, DeriveWorkID(old, WorkOfKey, ""))
+	}
 }
 
 // FreeIdempotencyKey starts a new generation for the key of a deleted execution. term is 0 if it had no key.

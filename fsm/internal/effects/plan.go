@@ -97,13 +97,21 @@ func (p *Plan) Note(text string) {
 // Warn adds a risk to the summary, before the notes. The caller must limit their number.
 func (p *Plan) Warn(text string) { p.warnings = append(p.warnings, text) }
 
+// NoteFirst adds explanations before the others. They do not count against maxNotes, so the caller must limit them.
+func (p *Plan) NoteFirst(texts ...string) { p.notes = slices.Insert(p.notes, 0, texts...) }
+
+// NeedsConfirmation reports whether the decisions so far need confirmation.
+func (p *Plan) NeedsConfirmation() bool {
+	return p.Unsafe || p.Incomplete || slices.ContainsFunc(p.groups, func(g types.RepairGroup) bool { return g.NeedsConfirmation })
+}
+
 // Finish returns the plan of an operation, such as "retry". p must not be used afterwards.
 func (p *Plan) Finish(operation string, id types.ExecID) *types.RepairPlan {
 	slices.SortStableFunc(p.groups, func(a, b types.RepairGroup) int {
 		return cmp.Or(cmp.Compare(bit(b.NeedsConfirmation), bit(a.NeedsConfirmation)),
 			cmp.Compare(bit(a.Action == types.RepairKeep), bit(b.Action == types.RepairKeep)), cmp.Compare(bit(b.Strict), bit(a.Strict)))
 	})
-	confirm := p.Unsafe || p.Incomplete || len(p.groups) > 0 && p.groups[0].NeedsConfirmation
+	confirm := p.NeedsConfirmation()
 	p.notes = slices.Concat(p.warnings, p.notes)
 	p.Hash(operation, id.Hi, id.Lo, bit(p.Incomplete))
 	return &types.RepairPlan{

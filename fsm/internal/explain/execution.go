@@ -219,6 +219,7 @@ func (x *Explainer) Notes(e *state.Execution) {
 		x.add(Reason{Kind: WhyUnreadMessages, Count: n, Text: command.Join("The execution has ", state.Plural(n, "unread message", "unread messages"), ". ", next)})
 	}
 	x.keptSignals(e)
+	x.unknownOutcomes(e)
 	if e.Function != nil && e.Canceled() {
 		x.say(WhyCanceling, "The execution was canceled. It ends after its running steps and its compensations.")
 	} else if e.HasDeferredCancel() && !e.Canceling() {
@@ -236,6 +237,23 @@ func (x *Explainer) Notes(e *state.Execution) {
 	if l.Truncated {
 		x.add(Reason{Kind: WhyFailureWorkflow, Of: []types.TaskID{{Exec: l.Failed}}, Text: command.Join("Failed execution ", l.Failed.String(),
 			" was too large for the input of this failure workflow. Omitted values are marked with ", command.Quote(render.OmittedKey), ".")})
+	}
+}
+
+// unknownOutcomes adds the calls of earlier rounds whose outcome is unknown. A later round cannot recognize their repeats.
+func (x *Explainer) unknownOutcomes(e *state.Execution) {
+	r, l := Reason{Kind: WhyUnknownOutcome}, e.Linked()
+	for _, c := range e.UncertainCalls().Newest {
+		earlier := c.ID < l.ContinuedBelow || l.ContinuedBelow == 0 && l.HasContinued() && flow.InEarlierRound(x.S, e, c.ID)
+		if c.Kind == state.UnknownOutcome && earlier {
+			r.Count++
+			r.Text = command.Truncate(c.Name)
+		}
+	}
+	if r.Count > 0 {
+		r.Text = command.Join("The function has continued with new input after ", state.Plural(r.Count, "call", "calls"), " with an unknown outcome, most recently ", command.Quote(r.Text),
+			". A later round may have repeated that work with a new idempotency key. Ask the provider about the keys that `pawl execution get ", e.ID.String(), "` lists.")
+		x.add(r)
 	}
 }
 

@@ -80,6 +80,7 @@ const (
 	WhyFailureWorkflow = "failure_workflow" // its failure workflow was started, or could not be
 	WhyCanceling       = "canceling"        // it is a function that was asked to stop
 	WhyKeptSignals     = "kept_signals"     // it has signals for WAIT steps that have not started
+	WhyUnknownOutcome  = "unknown_outcome"  // it has continued with new input while a call had an unknown outcome
 )
 
 // The kinds of reasons for requests and callbacks.

@@ -30,24 +30,7 @@ func startChild(s *state.State, r *state.Run, t *state.Task, n *def.Node) {
 	if args.Key != "" && !s.Since(command.OneKeyRule) && WaitsForKey(s, t, state.StartIndexKey{Name: p.Compiled.Name, Key: args.Key}, command.FailExisting) {
 		return
 	}
-	if c, ok := s.Find(args.Join); ok && args.Resumes {
-		InheritStrictCalls(s, r.E, t, c)
-		AdoptChild(s, r.E, t, c)
-		ReleaseCall(s, t)
-		return
-	}
-	if !args.Join.IsZero() {
-		ReleaseCall(s, t)
-		joinExecution(s, r, t, &args)
-		return
-	}
-	if c, ok := previousChild(s, r.E, t, args.Shown); ok {
-		t.Input = state.RawData(args.Shown)
-		AdoptChild(s, r.E, t, c)
-		ReleaseCall(s, t)
-		return
-	}
-	if failForLostChild(s, r, t) {
+	if usesExistingChild(s, r, t, &args) || failForLostChild(s, r, t) {
 		return
 	}
 	x := &state.Execution{
@@ -64,13 +47,42 @@ func startChild(s *state.State, r *state.Run, t *state.Task, n *def.Node) {
 	}
 	MarkCompensable(s, r.E, t, x)
 	dispatch.SetWorkID(s, x, ChildWork(s, r.E, t))
-	dispatch.SetWorkIDFromKey(s, x, p.Compiled.Name, args.Strategy, r.E)
+	if !args.KeyIsUsed || !s.Since(dispatch.UsedKeysIdentifyNoWork) {
+		dispatch.SetWorkIDFromKey(s, x, p.Compiled.Name, args.Strategy, r.E)
+	}
 	inheritIdentity(s, r.E, t, x, args.Shown)
 	t.Input = state.RawData(args.Shown)
 	c := addChild(s, p, args.AnyVersion, x, t, r.E.Origin(t.ID.Serial))
 	if ReleaseCallWhenBegun(s, t, c.ID); !c.Delayed() {
 		s.Scratch.Soon = append(s.Scratch.Soon, state.Item{Kind: state.ItemBegin, Exec: c.ID})
 	}
+}
+
+// usesExistingChild lets t take over or join an execution, or parks t until an operator decides that. It reports false
+// if t needs a new child.
+func usesExistingChild(s *state.State, r *state.Run, t *state.Task, args *state.ChildArgs) bool {
+	if args.Question != "" {
+		ParkOpenCall(s, r, t, args.Question)
+		return true
+	}
+	if c, ok := s.Find(args.Join); ok && args.Resumes {
+		InheritStrictCalls(s, r.E, t, c)
+		adoptChild(s, r.E, t, c, args.KeepsFailure)
+		ReleaseCall(s, t)
+		return true
+	}
+	if !args.Join.IsZero() {
+		ReleaseCall(s, t)
+		joinExecution(s, r, t, args)
+		return true
+	}
+	c, ok := previousChild(s, r.E, t, args.Shown)
+	if ok {
+		t.Input = state.RawData(args.Shown)
+		AdoptChild(s, r.E, t, c)
+		ReleaseCall(s, t)
+	}
+	return ok
 }
 
 // childArgs resolves definition and input of a child.
@@ -135,7 +147,7 @@ func childKey(s *state.State, e *state.Execution, t *state.Task, n *def.Node, p 
 		var rej *command.Rejection
 		old, rej = HolderOfKey(s, s.StartKeyFor(p.Compiled, a.Key, state.ChildInput(t.Input).Bytes()), st)
 		_, taken = s.Find(old)
-		a.LookUp = rej != nil || !old.IsZero() && !taken
+		a.LookUp, a.KeyIsUsed = rej != nil || !old.IsZero() && !taken, taken
 	}
 	if !taken || old == e.ID {
 		return strategy, ""

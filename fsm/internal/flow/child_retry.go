@@ -106,14 +106,24 @@ func previousChild(s *state.State, e *state.Execution, t *state.Task, input []by
 
 // AdoptChild lets a new attempt wait for the child of an earlier one.
 func AdoptChild(s *state.State, e *state.Execution, t *state.Task, c *state.Execution) {
+	adoptChild(s, e, t, c, false)
+}
+
+// adoptChild is AdoptChild. With keepsFailure, t gets the error of an unsuccessful child, which does not resume.
+func adoptChild(s *state.State, e *state.Execution, t *state.Task, c *state.Execution, keepsFailure bool) {
 	c = s.Executions.Mut(s.Changing(c))
+	if c.Parent.Exec != e.ID { // A repair has replaced its parent.
+		dispatch.UnindexExecution(s, c)
+		c.Parent = t.ID
+		dispatch.IndexExecution(s, c)
+	}
 	c.Parent = t.ID
 	AwaitChild(s, e, t, c)
 	switch {
 	case !c.Status.Terminal():
 		CountChild(s, c)
 		WithdrawDeferredCancel(s, c)
-	case c.Status == types.Completed:
+	case c.Status == types.Completed, keepsFailure:
 		s.Push(state.Item{Kind: state.ItemReport, Exec: c.ID})
 	default:
 		s.Push(state.Item{Kind: state.ItemRetry, Exec: c.ID})

@@ -174,6 +174,15 @@ func parkCall(s *state.State, r *state.Run, failed *state.Task) {
 	ListParkedCall(s, r, AddInactive(s, r, t, n, state.ParkedAttempt))
 }
 
+// ParkOpenCall parks an attempt of a child or a detached start before it has reached its target.
+func ParkOpenCall(s *state.State, r *state.Run, t *state.Task, reason string) {
+	t = s.Tasks.Mut(t)
+	t.Reason, t.Last = reason, 0 // An archive lookup may have leased the attempt.
+	ListParkedCall(s, r, t)
+	dispatch.DisarmTask(s, t)
+	EmitTask(s, command.TaskProgressed, t)
+}
+
 // ListParkedCall marks an inactive attempt as parked and stalled. The caller must be allowed to change t.
 func ListParkedCall(s *state.State, r *state.Run, t *state.Task) {
 	t.ChangeRare(func(x *state.RareState) { x.Parking, x.Stalls = state.ParkedAttempt, 1 })

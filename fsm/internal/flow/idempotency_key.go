@@ -194,6 +194,7 @@ func ReleaseRefusedKey(s *state.State, e *state.Execution) {
 func ReclaimKey(s *state.State, e *state.Execution) {
 	if NoteSentInput(s, e); e.HasReleasedKey() {
 		s.Link(e, func(l *state.Links) { l.KeyReleased = 0 })
+		dispatch.RenewReclaimedWorkID(s, e)
 	} else {
 		PinKey(s, e.ID)
 	}

@@ -16,11 +16,13 @@ import (
 // If the call must fail, it returns the error's type and message.
 func resolveChildKey(s *state.State, e *state.Execution, t *state.Task, p *def.Plan, a *state.ChildArgs) (errorType, message string) {
 	a.Strategy = s.OptionsOfTask(e, t).Conflict.Strategy()
+	noteKeyedCall(s, e)
 	holder, rej := flow.HolderOfKey(s, s.StartKeyFor(p, a.Key, t.Input.Bytes()), a.Strategy)
 	x, found := s.Find(holder)
 	if a.LookUp = rej != nil || !holder.IsZero() && !found; !found {
 		return "", ""
 	}
+	a.KeyIsUsed = true
 	starter, exists := s.FindTask(x.Parent)
 	switch own := x.Parent.Exec == e.ID && exists && starter.Node == t.Node; {
 	case own && x.Status.Terminal(): // a retry resumes or replaces the call's own child
@@ -31,22 +33,44 @@ func resolveChildKey(s *state.State, e *state.Execution, t *state.Task, p *def.P
 		return callConflict, command.Join("execution ", holder.String(), " has this key, but one of the two is a job and the other a workflow; use another key")
 	case !x.Status.Terminal() && flow.WaitsFor(s, holder, e.ID):
 		return state.CallDeadlock, command.Join("execution ", holder.String(), " has this key, and is the caller or waits for it")
+	case isFormerChild(s, e, x, t) && FailureWasAnswered(s, e, x):
+		a.Join, a.Resumes, a.KeepsFailure = holder, true, true
 	case isFormerChild(s, e, x, t) && !flow.MayHaveUndone(s, x):
 		a.Join, a.Resumes = holder, true
 	case isFormerChild(s, e, x, t) && flow.IsReplaceableChild(s, x): // a new child takes the key
+	case own:
+		a.Join = holder
 	default:
-		if a.Join = holder; !own {
+		replaces := false
+		if a.Question, replaces = checkUndoneJoin(s, e, t, x, t.Input.Bytes()); a.Question == "" && !replaces {
+			a.Join = holder
 			return checkJoin(s, e, t, x, t.Input.Bytes())
 		}
 	}
 	return "", ""
 }
 
-// stopsDetachedStart applies checkJoin to a detached start, and reports whether t has failed or waits for the archive.
+// noteKeyedCall sets KeysBelow in the calls that lead to e, because a plan does not read completed children.
+func noteKeyedCall(s *state.State, e *state.Execution) {
+	for p := s.ParentOf(e); p != nil && !p.Loaded() && s.Since(RepairsMarkChildren); e, p = p, s.ParentOf(p) {
+		if t, ok := s.FindTask(e.Parent); ok && p.IsCall(t) {
+			o := s.CallOf(t).Call.Options()
+			if o.KeysBelow {
+				return
+			}
+			o.KeysBelow = true
+			s.Fragments.Mut(s.CallOf(t)).Call.Optional = o.OrNil()
+		}
+	}
+}
+
+// stopsDetachedStart applies checkJoin to a detached start, and reports whether t has failed, is parked or waits for the
+// archive. It changes the strategy of c if an operator has chosen a new execution.
 func stopsDetachedStart(s *state.State, e *state.Execution, t *state.Task, c *command.StartExecution) bool {
 	if !render.ChecksDetachedJoin(s, e, t) {
 		return false
 	}
+	noteKeyedCall(s, e)
 	id, _ := flow.HolderOfKey(s, render.StartKeyOf(s, c), c.Strategy) // flow.WaitsForKey has handled a missing lookup
 	holder, found := s.Find(id)
 	switch {
@@ -54,6 +78,16 @@ func stopsDetachedStart(s *state.State, e *state.Execution, t *state.Task, c *co
 		return false
 	case !found:
 		flow.BeginJob(s, t, state.JobRecall)
+		return true
+	}
+	switch question, replaces := checkUndoneJoin(s, e, t, holder, c.Input); {
+	case replaces:
+		c.Strategy = command.FailOnRunning
+		return false
+	case question != "":
+		r := flow.Enter(s, s.ExecOf(t))
+		flow.ParkOpenCall(s, r, t, question)
+		flow.Leave(s, r)
 		return true
 	}
 	errorType, message := checkJoin(s, e, t, holder, c.Input)
@@ -100,10 +134,16 @@ func startedWith(s *state.State, e *state.Execution, input []byte) bool {
 	return flow.HasFirstInput(s, e, input)
 }
 
-// isFormerChild reports whether c is an unsuccessful child with the input of t, whose own call a restart or a rerun of e has
-// deleted. Nothing else can repair that child, and joining it would only deliver its old error.
+// isFormerChild reports whether c is an unsuccessful child with the input of t, whose own call a repair of e or of an
+// ancestor has deleted or abandoned. The call of t takes such a child over.
 func isFormerChild(s *state.State, e, c *state.Execution, t *state.Task) bool {
+	if !s.Since(command.Repairs) || !c.Status.Terminal() || c.Status == types.Completed || c.RequestLinks().Read {
+		return false
+	}
 	_, called := s.FindTask(c.Parent)
-	return s.Since(command.Repairs) && !called && c.Parent.Exec == e.ID && c.Parent.Serial < e.Linked().RepeatedBelow &&
-		c.Status.Terminal() && c.Status != types.Completed && !c.RequestLinks().Read && startedWith(s, c, t.Input.Bytes())
+	deleted := !called && c.Parent.Exec == e.ID && c.Parent.Serial < e.Linked().RepeatedBelow
+	if deleted && c.Parent.Serial < e.Linked().ContinuedBelow { // The function has continued with new input after that failure.
+		_, deleted = findMark(s, e, markOf(MarkAnswered, c.ID))
+	}
+	return (deleted || IsAbandoned(s, e, c)) && startedWith(s, c, t.Input.Bytes())
 }

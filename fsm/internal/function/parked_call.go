@@ -43,6 +43,7 @@ func ResolveParked(s *state.State, c *command.ResolveParked) (command.Result, *c
 	res := command.Result{Exec: c.Exec, Version: int32(s.CountParkedCalls(calls))} //nolint:gosec // all calls are in memory
 	ResolveParkedCalls(s, state.ParkedResolution{
 		Action: c.Action, Remaining: calls, Newest: s.NextTie, Result: state.RawData(c.Result), SameAs: c.SameAs,
+		AcceptsJoin:  acceptsJoin(s, c),
 		Intervention: state.Intervention{Verb: c.Action.Operation(), Reason: command.TruncateTo(c.Reason, state.MaxInterventionReason), Ref: cmp.Or(c.NamedCall(), c.Step), By: s.Scratch.Principal},
 	})
 	return res, nil
@@ -188,6 +189,8 @@ func resolveParkedCall(s *state.State, j *state.ParkedResolution, t *state.Task)
 	switch {
 	case j.Action != command.CompleteParked && s.MustInterrupt(r.E, t): // The background work of a cancellation has not reached the call yet.
 		interruptCall(s, r, t, false)
+	case isParkedJoin(s, t):
+		resolveParkedJoin(s, r, j, t)
 	case s.ParkedClassOf(t) != state.ParkedFailure:
 		resolvePossibleRepeat(s, r, j, t)
 	case j.Action == command.CompleteParked:

@@ -73,6 +73,9 @@ func checkDecision(s *state.State, c *command.ResolveParked, t *state.Task) *com
 	switch class := s.ParkedClassOf(t); {
 	case class == state.ParkedFailure && (c.NewWork || c.SameAs != ""):
 		return command.Reject(command.Conflict, "the call ", command.Quote(t.Ref), " is parked because of an error, and is not a possible repeat; omit --new-work and --same-as")
+	case isParkedJoin(s, t) && c.SameAs != "":
+		return command.Reject(command.Conflict, "the call ", command.Quote(t.Ref), " repeats no recorded call, so omit --same-as: ", t.Reason)
+	case isParkedJoin(s, t):
 	case class == state.ParkedKeyConflict && c.Action == command.ResumeParked:
 		return command.Reject(command.Conflict, "cannot run the call, because it would get the idempotency key of an earlier call: ", t.Reason)
 	case class == state.ParkedRepeat && c.Action == command.ResumeParked && !c.NewWork:

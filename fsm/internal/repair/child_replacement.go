@@ -55,9 +55,13 @@ func (p *Planner) replaceApproved(e *state.Execution, t *state.Task, c *state.Ex
 }
 
 // RetryNeedsPlan reports whether the failed attempt t gets no automatic retry. That is so if the parent or the child is strict,
-// and the retry could start a new child that an operator would have to confirm.
+// and the retry could start a new child that an operator would have to confirm. Only an operator resumes a child whose
+// failure an earlier run has answered with other work.
 func RetryNeedsPlan(s *state.State, e *state.Execution, t *state.Task) bool {
 	c, ok := flow.ResumableChild(s, e, t)
+	if ok && function.FailureWasAnswered(s, e, c) {
+		return true
+	}
 	if !ok || !e.IsStrictFunction() && !c.IsStrictFunction() || !s.Since(state.ReplacementsAreGuarded) {
 		return false
 	}

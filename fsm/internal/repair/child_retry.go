@@ -116,6 +116,9 @@ func HasUnstartedRetry(s *state.State, e *state.Execution, t *state.Task) bool {
 // RefuseBulkRetry skips a child whose failure was handled, because a search for failed executions finds it too.
 func RefuseBulkRetry(s *state.State, id types.ExecID) *command.Rejection {
 	if e, rej := flow.IdleExecution(s, id); rej == nil && e.Status.Terminal() && e.Status != types.Completed {
+		if isStranded(s, e) {
+			return flow.RefusedByAncestor(s, e)
+		}
 		if why := UnusedResult(s, e); why != "" {
 			return command.Reject(command.Conflict, why, "; if that is safe, run `pawl execution retry ", e.ID.String(), "`")
 		}

@@ -5,6 +5,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/internal/dispatch"
 	"github.com/pawlhq/pawl/fsm/internal/flow"
+	"github.com/pawlhq/pawl/fsm/internal/function"
 	"github.com/pawlhq/pawl/fsm/internal/state"
 	"github.com/pawlhq/pawl/fsm/types"
 )
@@ -25,6 +26,9 @@ func OpenRound(s *state.State, c *state.Change) {
 	}
 	if e.Saga != nil {
 		e.Saga.Dismissed = false
+	}
+	if s.Since(function.RepairsMarkChildren) {
+		s.Link(e, func(l *state.Links) { l.ContinuedBelow = e.NextSerial })
 	}
 	c.E, e.LastRetried = e, lastRetried
 	dispatch.ArmExecution(s, e)

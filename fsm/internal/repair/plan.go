@@ -39,6 +39,7 @@ type Planner struct {
 	// lost and keptLater are the subjects of warnings. keptLater counts the calls that AllLater would repeat.
 	lost      lostMessages
 	keptLater int
+	keyed     *keyedPlan // nil unless the plan decides the outcomes of keyed children
 }
 
 // ComputePlan computes the plan, and records its decisions for the revivals that follow. ApplyCommand checks the
@@ -53,6 +54,7 @@ func ComputePlan(s *state.State, c *state.Change) *command.Rejection {
 	p := Planner{S: s, Left: state.MaxPlanRows}
 	p.hashRequest(c)
 	p.operation(c)
+	p.finishKeyed(c)
 	rej := p.checkResumedBuilds(c)
 	c.Move = p.resumed
 	p.addWarnings(c)
@@ -118,7 +120,7 @@ func (p *Planner) operation(c *state.Change) {
 	} else if c.Build != "" {
 		p.Note(command.Join("the execution moves to build ", c.Build, " without a replay check"))
 	}
-	p.mayApprove = c.Op == state.OpRetry || e.Function != nil
+	p.mayApprove, p.keyed = c.Op == state.OpRetry || e.Function != nil, newKeyedPlan(s, e, c.From)
 	switch {
 	case c.Op == state.OpUpgrade:
 		p.upgrade(e, len(c.Input) > 0, build.IsDrain(c))
@@ -144,7 +146,14 @@ func (p *Planner) operation(c *state.Change) {
 	case !e.Compensated(): // Otherwise a later rule refuses the rerun. State.Follows must not receive a compensation.
 		p.rerunWorkflow(e, c)
 	}
+	if c.Ancestor.Alone = isStranded(s, e); c.Ancestor.Alone {
+		p.runAlone(e)
+		return
+	}
+	keyed := p.keyed
+	p.keyed = nil // The new children of an ancestor do not see the marks of e.
 	p.ancestors(e, c.Ancestor.CompletedToo)
+	p.keyed = keyed
 }
 
 // eachTask visits the newest attempt of each call or step. If there are too many, it visits only the newest ones.
@@ -293,6 +302,9 @@ func (p *Planner) rerunFunction(e *state.Execution, c *state.Change) {
 		p.Note(note)
 	}
 	ambiguous := mayMeanAllLater(s, e, s.CallOf(c.From), rerunCommand(c))
+	if p.keyed != nil {
+		p.keyed.rerun = x
+	}
 	p.eachTask(e, func(t *state.Task) {
 		f := s.CallOf(t)
 		if ambiguous && f.ID.Serial > x.ID && f.Call.After >= x.Entry && !x.Deletes(f) && IsEffect(s, e, t) && t.Status.Successful() {

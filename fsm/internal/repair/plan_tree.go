@@ -57,7 +57,7 @@ func (p *Planner) resume(e *state.Execution, t *state.Task, mode state.RevivalMo
 	case c.Sweep == state.SweepReviving || p.Left == 0:
 		p.Incomplete = true
 	case !resumable || !flow.MayHaveUndone(s, c):
-		p.resumeChild(e, t, c)
+		p.resumeChild(e, t, c, false)
 	case !flow.LeftEffects(s, c):
 		p.replaceChild(e, owner)
 	case replaceableIfConfirmed(s, c) && p.approve(c):
@@ -72,10 +72,10 @@ func keepsPreviousChild(s *state.State, e *state.Execution, t *state.Task) bool 
 	return ok
 }
 
-func (p *Planner) resumeChild(e *state.Execution, t *state.Task, c *state.Execution) {
+func (p *Planner) resumeChild(e *state.Execution, t *state.Task, c *state.Execution, confirm bool) {
 	p.resumed.Relatives = append(p.resumed.Relatives, c.ID)
 	if c.Function == nil {
-		p.add(types.RepairSameKey, e, t, false)
+		p.add(types.RepairSameKey, e, t, confirm)
 		p.eachTask(c, func(step *state.Task) { p.continueStep(c, step, state.ReviveBelow) })
 		return
 	}
@@ -84,7 +84,7 @@ func (p *Planner) resumeChild(e *state.Execution, t *state.Task, c *state.Execut
 		p.keep(e, t)
 		return
 	}
-	p.add(types.RepairSameKey, e, t, false)
+	p.add(types.RepairSameKey, e, t, confirm)
 	p.retryFunction(c, r)
 }
 
@@ -144,6 +144,7 @@ func (p *Planner) repeatEarlierRuns(e *state.Execution) {
 // RepeatAll plans an execution whose work starts again from the beginning.
 func (p *Planner) RepeatAll(e *state.Execution) {
 	undone := function.CompensatedKeys(p.S, e, &p.Left)
+	p.keyed.enter(p.S, e)
 	p.eachTask(e, func(t *state.Task) {
 		if t.HasEditedInput() || p.S.OptionsOfTask(e, t).Corrected {
 			p.discardCorrection(e, t)
@@ -157,6 +158,7 @@ func (p *Planner) RepeatAll(e *state.Execution) {
 func (p *Planner) discardCorrection(e *state.Execution, t *state.Task) {
 	p.Note("it discards the corrected input of a call, so the original arguments apply again (rerun with `--task-input` or `--input` to correct them)")
 	p.add(types.RepairNewKey, e, t, true)
+	p.keyed.mark(p.S, e, t)
 }
 
 // repeat plans a task that becomes new work. undone is the result of function.CompensatedKeys.
@@ -169,10 +171,20 @@ func (p *Planner) repeat(e *state.Execution, t *state.Task, undone map[string]bo
 	if !IsEffect(s, e, t) || s.IsUndoTask(e, t) {
 		return
 	}
+	if p.keyed != nil {
+		p.repeatWithMarks(e, t, undone)
+		return
+	}
 	if o := s.OptionsOfTask(e, t); !t.Child.IsZero() && o.Key != "" && o.Conflict == command.ConflictJoin {
 		p.Note("if the code calls a child with its old key and input, it gets the earlier result, or resumes that child with its idempotency keys if it has failed without undoing its work " +
 			"(a failed method cannot resume, so retry its caller instead)")
 	}
+	p.repeatAsNewWork(e, t, undone)
+}
+
+// repeatAsNewWork plans an effect that gets a new idempotency key, or a new child.
+func (p *Planner) repeatAsNewWork(e *state.Execution, t *state.Task, undone map[string]bool) {
+	s := p.S
 	compensated := len(undone) > 0 && undone[dispatch.IdempotencyKey(s, t).String()] ||
 		e.Function == nil && e.Compensated() && e.FailedCompensations() == 0 && !flow.HasDismissal(e) && t.RareState().Compensation != 0
 	if _, failed := function.FailedChild(s, e, t); failed && !compensated {

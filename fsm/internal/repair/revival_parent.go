@@ -14,6 +14,9 @@ import (
 
 // RefuseUndoneAncestor rejects a repair if an ancestor of the execution has started to compensate.
 func RefuseUndoneAncestor(s *state.State, c *state.Change) *command.Rejection {
+	if c.Ancestor.Alone {
+		return nil
+	}
 	return flow.RefusedByAncestor(s, c.E)
 }
 
@@ -25,7 +28,7 @@ func RefuseCompensable(s *state.State, c *state.Change) *command.Rejection {
 // ReviveParent applies state.OpReviveParent if the parent depends on the result of the execution.
 func ReviveParent(s *state.State, c *state.Change) *command.Rejection {
 	p, t := dependentParent(s, c.E)
-	if p == nil {
+	if p == nil || c.Ancestor.Alone {
 		return nil
 	}
 	next := c.Ancestor

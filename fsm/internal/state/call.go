@@ -216,6 +216,10 @@ type CallOptions struct {
 	PartlyDone bool
 	// Staged means that the strict method has not committed this detached call. It stays set if the call is discarded.
 	Staged bool
+	// KeysBelow means that a descendant has started or joined an execution by its key.
+	KeysBelow bool
+	// JoinIsParked, JoinAccepted and JoinReplaced are the states of a join that needs a decision; see function.checkUndoneJoin.
+	JoinIsParked, JoinAccepted, JoinReplaced bool
 }
 
 func (o *CallOptions) fields(f *store.Codec) {
@@ -234,6 +238,10 @@ func (o *CallOptions) fields(f *store.Codec) {
 	store.Num(f, 122, &o.RepeatedBy)
 	store.Num(f, 123, &o.NextOccurrence)
 	f.Flag(130, &o.Staged)
+	f.Flag(185, &o.KeysBelow)
+	f.Flag(186, &o.JoinIsParked)
+	f.Flag(187, &o.JoinAccepted)
+	f.Flag(188, &o.JoinReplaced)
 }
 
 // Error types with which the server fails a call.

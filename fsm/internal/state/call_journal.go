@@ -139,7 +139,7 @@ type UncertainCall struct {
 	ID        uint32 // the serial of the first attempt, or 0 for a repeated start or signal
 	Ref, Name string
 	Key       string // the idempotency key of a step, or the key of a child
-	// Exec and Outcome are set for a RemainingEffect. Exec is the method that made the call.
+	// Exec is the method that made a RemainingEffect. Outcome is set for that kind, and for an Undelivered join of undone work.
 	Exec    types.ExecID
 	Outcome effects.Outcome
 }

@@ -61,7 +61,15 @@ type roundLinks struct {
 	UndidEarlier bool
 	// FirstInput is the ComparableInput of a keyed execution before its first continuation, or 0.
 	FirstInput uint64
+	// ContinuedBelow is the next serial at the time of the last continuation.
+	ContinuedBelow uint32
+	ChildMarks     *ChildMarks
 }
+
+// ChildMarks holds the encoded form of function.ChildMarks. It is never changed in place.
+type ChildMarks struct{ Encoded Data }
+
+func (m *ChildMarks) fields(f *store.Codec) { DataField(f, 1, &m.Encoded) }
 
 func (l *Links) fields(f *store.Codec) {
 	command.ExecIDField(f, 1, &l.FailureWorkflow)
@@ -93,6 +101,8 @@ func (l *Links) fields(f *store.Codec) {
 	l.keyLinks.fields(f)
 	store.Optional(f, 159, &l.Pin, (*BuildPin).fields)
 	store.Optional(f, 170, &l.Replay, (*ReplayJob).fields)
+	store.Num(f, 185, &l.ContinuedBelow)
+	store.Optional(f, 186, &l.ChildMarks, (*ChildMarks).fields)
 }
 
 // Linked returns a copy of the links of an execution.

@@ -127,4 +127,7 @@ type ChildArgs struct {
 	Terminal bool // the failure must not be retried
 	// AnyVersion means that the step names no version.
 	AnyVersion bool
+	// KeyIsUsed means that an execution has the key, and KeepsFailure that the task takes it over without resuming it.
+	KeyIsUsed, KeepsFailure bool
+	Question                string // the reason why the call is parked
 }

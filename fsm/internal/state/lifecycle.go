@@ -203,6 +203,7 @@ type RetryChange struct {
 type AncestorChange struct {
 	CompletedToo bool // completed ancestors resume too
 	Level        int  // the distance from the repaired execution
+	Alone        bool // no ancestor resumes or refuses the repair; see repair.isStranded
 }
 
 // BuildChange holds the executions and tasks that a repair resumes. repair.ComputePlan fills it in.

@@ -58,7 +58,7 @@ const (
 // ParkedClassOf returns the class of a parked attempt.
 func (s *State) ParkedClassOf(t *Task) parkedClass {
 	switch x := s.CallOf(t).Call.Repeat(); {
-	case !x.Prevented():
+	case !x.Prevented() && !s.CallOf(t).Call.Options().JoinIsParked:
 		return ParkedFailure
 	case x.KeyTaken:
 		return ParkedKeyConflict
@@ -207,6 +207,7 @@ type ParkedResolution struct {
 	SameAs       string
 	Intervention Intervention
 	RecordedIn   types.ExecID // the last execution that has received the intervention
+	AcceptsJoin  bool         // the operator has resumed a parked join without NewWork
 }
 
 func (j *ParkedResolution) fields(f *store.Codec) {
@@ -218,4 +219,5 @@ func (j *ParkedResolution) fields(f *store.Codec) {
 	f.Message(6, j.Intervention.Fields)
 	command.ExecIDField(f, 7, &j.RecordedIn)
 	store.Str(f, 8, &j.SameAs)
+	f.Flag(185, &j.AcceptsJoin)
 }

@@ -35,7 +35,7 @@ type PayloadField struct {
 }
 
 // PayloadList holds the payloads of one record. It is an array to avoid an allocation, and unused elements are zero.
-type PayloadList [7]PayloadField
+type PayloadList [8]PayloadField
 
 // PayloadAccess specifies whether the caller of a payloads method may replace the payloads.
 type PayloadAccess bool
@@ -115,6 +115,9 @@ func (e *Execution) Payloads(access PayloadAccess) PayloadList {
 	}
 	if e.Trace != nil {
 		list[6] = PayloadField{&e.Trace.encoded, InEstimate | InWork}
+	}
+	if e.Links != nil && e.Links.ChildMarks != nil {
+		list[7] = PayloadField{&e.Links.ChildMarks.Encoded, InEstimate | InWork}
 	}
 	return list
 }

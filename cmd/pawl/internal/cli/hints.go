@@ -239,7 +239,7 @@ func (h *Hints) ofWaiting(res *apiv1.ExplainExecutionResponse) {
 			h.Add("task update --help")
 		case r.Kind == fsm.WhyPaused && r.Depth == 0:
 			h.Add("execution resume", id)
-		case r.Kind == fsm.WhyEnded && r.Depth == 0:
+		case r.Kind == fsm.WhyEnded && r.Depth == 0, r.Kind == fsm.WhyUnknownOutcome:
 			h.Add("execution get", id)
 		case r.TaskId != "":
 			h.Add("task get", r.TaskId)

@@ -95,7 +95,7 @@ export type UncertainCall = Message<"pawl.api.v1.UncertainCall"> & {
   idempotencyKey: string;
 
   /**
-   * Set only for REMAINING_EFFECT.
+   * Set only for REMAINING_EFFECT and UNDELIVERED.
    *
    * @generated from field: pawl.api.v1.UncertainCall.Outcome outcome = 10;
    */
@@ -170,7 +170,8 @@ export enum UncertainCall_Kind {
   REMAINING_EFFECT = 10,
 
   /**
-   * The detached call has completed, but did not reach its target or set no timer.
+   * The detached call has completed, but did not reach its target or set no timer. With the outcome POSSIBLY_UNDONE,
+   * a keyed call has joined an execution whose work a compensation may have undone.
    *
    * @generated from enum value: UNDELIVERED = 11;
    */

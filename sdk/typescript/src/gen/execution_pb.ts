@@ -3251,7 +3251,7 @@ export type WaitReason = Message<"pawl.api.v1.WaitReason"> & {
    * delayed, backoff, callback, queue_paused, rate, limit, behind, no_worker, leased, job,
    * members, never, iteration, child, timer, signal, update, message, webhook,
    * calls, stalled, unread_messages, failure_workflow, canceling, compensating, kept_signals,
-   * breaker, retry_after, debounce, hold, start_delay, request, callback_url, entity.
+   * breaker, retry_after, debounce, hold, start_delay, request, callback_url, entity, unknown_outcome.
    *
    * @generated from field: string kind = 3;
    */

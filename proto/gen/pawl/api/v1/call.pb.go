@@ -41,7 +41,8 @@ const (
 	// An entity's method made the call and did not complete, so the entity's state does not reflect the call. The method
 	// and its ancestors list it, and task_id belongs to the method.
 	UncertainCall_REMAINING_EFFECT UncertainCall_Kind = 10
-	// The detached call has completed, but did not reach its target or set no timer.
+	// The detached call has completed, but did not reach its target or set no timer. With the outcome POSSIBLY_UNDONE,
+	// a keyed call has joined an execution whose work a compensation may have undone.
 	UncertainCall_UNDELIVERED UncertainCall_Kind = 11
 	// A strict method detached the call and did not complete, so the call was never delivered.
 	UncertainCall_DISCARDED UncertainCall_Kind = 12
@@ -247,7 +248,7 @@ type UncertainCall struct {
 	// The task no longer exists if the function has since continued with new input or was restarted.
 	TaskId         string `protobuf:"bytes,4,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
 	IdempotencyKey string `protobuf:"bytes,5,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
-	// Set only for REMAINING_EFFECT.
+	// Set only for REMAINING_EFFECT and UNDELIVERED.
 	Outcome       UncertainCall_Outcome `protobuf:"varint,10,opt,name=outcome,proto3,enum=pawl.api.v1.UncertainCall_Outcome" json:"outcome,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -5569,7 +5569,7 @@ type WaitReason struct {
 	// delayed, backoff, callback, queue_paused, rate, limit, behind, no_worker, leased, job,
 	// members, never, iteration, child, timer, signal, update, message, webhook,
 	// calls, stalled, unread_messages, failure_workflow, canceling, compensating, kept_signals,
-	// breaker, retry_after, debounce, hold, start_delay, request, callback_url, entity.
+	// breaker, retry_after, debounce, hold, start_delay, request, callback_url, entity, unknown_outcome.
 	Kind string `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`
 	// A human-readable explanation.
 	Text string `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`

@@ -1,0 +1,143 @@
+package repair
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/expr"
+	"github.com/pawlhq/pawl/fsm/internal/dispatch"
+	"github.com/pawlhq/pawl/fsm/internal/effects"
+	"github.com/pawlhq/pawl/fsm/internal/flow"
+	"github.com/pawlhq/pawl/fsm/internal/function"
+	"github.com/pawlhq/pawl/fsm/internal/state"
+	"github.com/pawlhq/pawl/fsm/types"
+)
+
+// childHistory describes how a finished function has treated its children and detached starts.
+type childHistory struct {
+	// answered has the children whose failure the code has answered with other work. The newest call of a child decides.
+	answered map[types.ExecID]bool
+	// undone has the ids of the calls that a compensation may have undone.
+	undone map[uint32]bool
+	// ranRegistered means that a registered compensation has run, and ranUnknown that the records lack its registration.
+	ranRegistered, ranUnknown bool
+}
+
+// readChildHistory reads all calls of a function, like effects.AnalyzeRetry.
+func readChildHistory(s *state.State, e *state.Execution) *childHistory {
+	h, left := &childHistory{answered: map[types.ExecID]bool{}}, state.MaxPlanRows
+	compensated, newest := function.CompensatedKeys(s, e, &left), map[types.ExecID]uint32{}
+	var (
+		starts   []effects.Failure
+		failures []effects.CaughtFailure
+		later    []effects.LaterCall
+		sources  []uint32
+	)
+	for id, f := range s.Fragments.From(types.TaskID{Exec: e.ID}) {
+		if id.Exec != e.ID {
+			break
+		}
+		s.Scratch.PlanRows++
+		c, t := f.Facts(), s.NewestAttempt(e, f)
+		if c.Compensation {
+			if effects.Stands(t.Facts(), flow.DispatchFacts(s, e, t), false) {
+				sources = append(sources, h.noteCompensation(s, e, c))
+			}
+			continue
+		}
+		c.Key = f.Call.Options().Key
+		if len(failures) > 0 {
+			if stands := callStands(s, e, t, compensated); stands || c.Kind == def.CallChild {
+				later = append(later, effects.LaterCall{Call: c, Stands: stands})
+			}
+		}
+		if target := targetOf(s, e, t); !target.IsZero() {
+			newest[target], starts = c.ID, append(starts, effects.Failure{Call: c, Entry: cmp.Or(t.Entry, c.After+1)})
+			if isCaughtChild(s, e, t) {
+				failures = append(failures, caughtFailure(s, e, t, c))
+			}
+		}
+	}
+	answered := effects.Answered(failures, later)
+	for _, f := range failures {
+		target := targetOf(s, e, s.NewestAttemptOf(e, f.ID))
+		h.answered[target] = answered[newest[target]]
+	}
+	h.findUndone(s, e, starts, sources)
+	return h
+}
+
+// noteCompensation returns the id of the call that has declared or registered a compensation, or 0.
+func (h *childHistory) noteCompensation(s *state.State, e *state.Execution, c effects.Call) uint32 {
+	source, found := s.Fragments.Get(types.TaskID{Exec: e.ID, Serial: c.Undoes})
+	if !c.Targeted {
+		h.ranRegistered, h.ranUnknown = true, h.ranUnknown || !found
+	}
+	if !found || c.Targeted && source.Call.Kind != def.CallChild {
+		return 0
+	}
+	return c.Undoes
+}
+
+// findUndone sets h.undone. sources has the results of noteCompensation.
+func (h *childHistory) findUndone(s *state.State, e *state.Execution, starts []effects.Failure, sources []uint32) {
+	var registrations, declaring []effects.Call
+	for _, id := range slices.Sorted(slices.Values(sources)) {
+		switch f, ok := s.Fragments.Get(types.TaskID{Exec: e.ID, Serial: id}); {
+		case !ok:
+		case f.Call.Kind == def.CallChild:
+			declaring = append(declaring, f.Facts())
+		default:
+			registrations = append(registrations, f.Facts())
+		}
+	}
+	h.undone = effects.PossiblyUndone(starts, registrations)
+	for _, c := range declaring {
+		h.undone[c.ID] = true
+	}
+}
+
+// targetOf returns the execution that a child call or a detached start has started or joined, or the zero id.
+func targetOf(s *state.State, e *state.Execution, t *state.Task) (id types.ExecID) {
+	if s.NodeOf(e, t.Node).Called != def.CallStart {
+		return flow.AttemptWithChild(s, e, t).Child
+	}
+	value, _ := expr.Get(t.Output.Bytes(), "workflowId")
+	text, _ := expr.Unquote(value)
+	id, _ = types.ParseExecID(text) // It is zero if the start has not completed.
+	return id
+}
+
+// isCaughtChild reports whether t is an unsuccessful child that has neither ended its function nor been interrupted.
+func isCaughtChild(s *state.State, e *state.Execution, t *state.Task) bool {
+	return s.CallOf(t).Call.Kind == def.CallChild && !t.Status.Successful() && !e.Function.FailedBy(t) && !isUnfinishedCall(s, t, 0)
+}
+
+func caughtFailure(s *state.State, e *state.Execution, t *state.Task, c effects.Call) effects.CaughtFailure {
+	cause, caused := s.Tasks.Get(types.TaskID{Exec: e.ID, Serial: e.Function.Cause})
+	return effects.CaughtFailure{
+		Call: c, Entry: cmp.Or(c.FirstFailure, t.Entry, c.After+1), Dropped: t.Entry == 0 && c.FirstFailure == 0,
+		Collected: e.Status == types.Failed && (!caused || s.NodeOf(e, cause.Node).Name == s.NodeOf(e, t.Node).Name),
+	}
+}
+
+// callStands returns effects.LaterCall.Stands. compensated is the result of function.CompensatedKeys.
+func callStands(s *state.State, e *state.Execution, t *state.Task, compensated map[string]bool) bool {
+	c, completed := &s.CallOf(t).Call, t.Status == types.TaskStatusCompleted
+	switch {
+	case !c.Kind.HasEffect():
+		return completed && (c.Kind == def.CallReply || c.Kind.Receives())
+	case len(compensated) > 0 && compensated[dispatch.IdempotencyKey(s, t).String()]:
+		return false
+	case completed, c.IsUncertain(state.UnknownOutcome):
+		return true
+	case c.Kind != def.CallChild:
+		return effects.Stands(t.Facts(), flow.DispatchFacts(s, e, t), false)
+	}
+	child, found := s.Find(flow.AttemptWithChild(s, e, t).Child)
+	if !found {
+		return !t.Child.IsZero()
+	}
+	return !child.Status.Terminal() || child.Function == nil && !child.Compensated() || flow.LeftEffects(s, child)
+}
