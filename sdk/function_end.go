@@ -76,6 +76,10 @@ func (c *Context) conclude(body *replay.Future, fresh bool) *apiv1.AdvanceReport
 		return c.endCanceled()
 	}
 	m.CheckConsumedMessages()
+	if step := m.UnansweredStep(); step != "" {
+		c.log.Warn("function continues with new input while the outcome of a step is unknown, and the next round gets new idempotency keys; "+
+			"repeat the step in a loop, or in a child with a key", "function", c.code.name, "step", step)
+	}
 	m.DropAll()
 	return &apiv1.AdvanceReport{Then: &apiv1.AdvanceReport_Continue{Continue: &apiv1.ContinueFunction{
 		Input: input, Compensations: apiv1.ContinueFunction_Compensations(c.code.onContinue),

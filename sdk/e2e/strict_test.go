@@ -187,3 +187,27 @@ func TestExecutionKeepsItsRulesForAnOpenChild(t *testing.T) {
 	finish(start(b.site, f, 0))
 	b.wantEffects("mail:void")
 }
+
+func TestContinuationWithAnUnknownOutcomeLogsAWarning(t *testing.T) {
+	inBothModes(t, func(t *testing.T, s *site) {
+		for _, answered := range []bool{false, true} {
+			b := newBank(s)
+			f := pawl.NewFunction("dunning", func(c *pawl.Context, round int) (string, error) {
+				if round > 0 {
+					return "done", nil
+				}
+				if _, err := b.pay.WithKey("invoice").Call(c, "ada !"); err != nil && answered {
+					b.fixed.Store(true)
+					b.pay.WithKey("invoice").Must(c, "ada !")
+				}
+				return "", pawl.ContinueWith(round + 1)
+			}, pawl.StrictFunction())
+			client, log := s.dialWithLog()
+			stop := s.serveWith(client, f, b.pay)
+			wantResult(s, start(s, f, 0), "done")
+			if stop(); strings.Contains(log.String(), "outcome of a step is unknown") == answered {
+				t.Errorf("got the log %q, want a warning: %t", log, !answered)
+			}
+		}
+	})
+}

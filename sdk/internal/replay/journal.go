@@ -175,6 +175,9 @@ func (m *Machine) deliverResult(f *Future) {
 	m.replaying = m.replaying && m.lastRequired.future == nil
 	m.finish(f)
 	if isEffect(f.call.Kind) {
+		if m.config.Strict {
+			m.noteAnswer(f)
+		}
 		m.unread[f] = struct{}{}
 		m.drainFailed = m.drainFailed || m.draining && f.canceled()
 	}

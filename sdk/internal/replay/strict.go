@@ -1,6 +1,7 @@
 package replay
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -14,6 +15,8 @@ type ambiguities struct {
 	unknown map[signature]*callSet
 	// refusals holds the loaded calls that the server has refused, because their key belongs to another input.
 	refusals map[signature]*record
+	// unanswered holds the steps whose newest call has failed with an unknown outcome, by key or reference name.
+	unanswered map[stepKey]struct{}
 }
 
 // signature is the same for equal calls.
@@ -41,6 +44,31 @@ func (m *Machine) markUnknown(f *Future) {
 	if acceptsKey(kind) && (m.config.Strict || m.config.DependsOnRules != nil && f.Dropped && classOf(kind) != kindChild) {
 		ensure(&m.unknown, f.signature()).add(f.record, f.call.Branch)
 	}
+}
+
+// noteAnswer runs when a strict function receives the outcome of an effect.
+func (m *Machine) noteAnswer(f *Future) {
+	if !acceptsKey(f.call.Kind) || classOf(f.call.Kind) == kindChild {
+		return
+	}
+	key := stepKey{f.call.Name, cmp.Or(f.call.Key, f.record.Ref)}
+	if !f.record.UnknownOutcome {
+		delete(m.unanswered, key)
+		return
+	}
+	if m.unanswered == nil {
+		m.unanswered = make(map[stepKey]struct{})
+	}
+	m.unanswered[key] = struct{}{}
+}
+
+// UnansweredStep returns the name of a step of a strict function that has failed with an unknown outcome, or "". It
+// ignores a call whose key a later call has used.
+func (m *Machine) UnansweredStep() string {
+	for key := range m.unanswered {
+		return key.name
+	}
+	return ""
 }
 
 // noteAbandoned marks the effects of a call or a branch that has lost a Select.

@@ -126,6 +126,16 @@ export class Activation extends Machine {
     )
   }
 
+  /** A warning if a strict function continues with new input while the outcome of a step is unknown. */
+  get continueWarning(): string | undefined {
+    const step = this.target.strict && this.outbox.ending?.case === 'continue' && this.repeatedCalls.unansweredStep()
+    if (!step) return undefined
+    return (
+      `${this.target.name} continues with new input while the outcome of ${step} is unknown, ` +
+      'and the next round gets new idempotency keys; repeat the step in a loop, or in a child with a key'
+    )
+  }
+
   /** Stalls the function, unless the error can be handled by rejecting a payload that has no schema. */
   override stall(reason: string, kind: FaultKind = 'bug', error?: unknown): void {
     if (!this.stopped && kind === 'bug' && isDataError(error)) {

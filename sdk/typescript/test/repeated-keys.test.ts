@@ -9,7 +9,8 @@ import { recorder } from './support.js'
 const strictEcho = pawl.fn('strict_echo', { strict: true }, (n: number) => n)
 const lenientEcho = pawl.fn('lenient_echo', { input: z.number() }, (n) => n)
 const keyed = { key: 'k', ifExists: 'return-existing' } as const
-const kit = await testKit(undefined, { logger: recorder() })
+const logger = recorder()
+const kit = await testKit(undefined, { logger })
 after(() => kit.close())
 
 test('a strict function refuses another input before it has run', async () => {
@@ -27,3 +28,20 @@ test('a rejected input leaves its key unused, and an ignored one is logged', asy
   assert.equal(await kit.client.run(lenientEcho, 2, keyed), 1)
   assert.match(String(warn.mock.calls[0]?.arguments[0]), /the input was ignored/)
 })
+
+for (const answered of [false, true]) {
+  test(`a continuation ${answered ? 'after a later result logs no' : 'with an unknown outcome logs a'} warning`, async () => {
+    let attempts = 0
+    const collect = pawl.step(`collect_${answered}`, { retries: 0 }, () => {
+      if (attempts++ === 0) throw new Error('no response')
+    })
+    const dunning = pawl.fn(`dunning_${answered}`, { strict: true }, async (round: number): Promise<number> => {
+      if (round > 0) return round
+      const charge = () => collect.options({ key: 'invoice' })()
+      await charge().catch(() => (answered ? charge() : undefined))
+      return pawl.continueWith(1)
+    })
+    assert.equal(await kit.run(dunning, 0), 1)
+    assert.equal(logger.lines.join().includes(`the outcome of collect_${answered} is unknown`), !answered)
+  })
+}

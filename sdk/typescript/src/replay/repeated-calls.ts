@@ -21,6 +21,8 @@ export class RepeatedCalls {
   /** The steps that completed after they had lost a native race, and the newest serial of each signature. */
   private readonly lateLosers: Call[] = []
   private readonly newest = new LazyMap<string, number>()
+  /** The names of the steps whose newest call has failed with an unknown outcome, by name and key or reference name. */
+  private readonly unanswered = new LazyMap<string, string>()
   /** Until this is set, no outcome can be unknown, and a new call needs no search. */
   private mayBeUnknown = false
 
@@ -72,6 +74,7 @@ export class RepeatedCalls {
 
   /** Must be called before the code receives the result of a call. */
   delivered(slot: Call): void {
+    if (slot.record.unknownOutcome || this.unanswered.size > 0) this.noteAnswer(slot)
     if (this.mayBeUnknown && isStepOrTask(slot.call.kind) && mayHaveLost(slot)) this.lateLosers.push(slot)
     const equal = this.unresolved.size > 0 && this.unresolved.get(signature(slot.call))
     if (!equal) return
@@ -87,6 +90,19 @@ export class RepeatedCalls {
       const repeat = this.newest.get(signature(call))
       if (repeat && repeat > serial && record.outcome === Outcome.COMPLETED) this.machine.drop(record)
     }
+  }
+
+  /** Returns the name of a step that has failed with an unknown outcome, unless a later call has used its key. */
+  unansweredStep(): string | undefined {
+    for (const identity of this.unanswered.keys()) return this.unanswered.get(identity)
+    return undefined
+  }
+
+  private noteAnswer({ call, record }: Call): void {
+    if (!isStepOrTask(call.kind)) return
+    const identity = `${call.name}\n${stepKey(call) || record.ref}`
+    if (record.unknownOutcome) this.unanswered.set(identity, call.name)
+    else this.unanswered.delete(identity)
   }
 
   private isUnknown(slot: Call): boolean {

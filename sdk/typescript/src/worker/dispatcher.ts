@@ -188,7 +188,8 @@ export class Dispatcher {
   }
 
   /** Logs each problem in the code of a function once. */
-  warnOfCode({ target, rulesWarning, orderWarning, warnings }: Activation): void {
+  warnOfCode({ target, rulesWarning, orderWarning, continueWarning, warnings }: Activation): void {
+    if (continueWarning) this.warnOnce(continueWarning, continueWarning)
     if (rulesWarning) this.warnOnce(target.name, rulesWarning)
     if (orderWarning) this.warnOnce(`${target.name} message order`, orderWarning)
     for (const warning of warnings) this.warnOnce(warning, `${target.name}: ${warning}`)

@@ -201,6 +201,8 @@ class Invocation:
             return Ending("canceled")
         if continues:
             machine.abandoned.before_continue(machine)
+            if machine.strict and machine._repeats.unanswered:
+                _warn_of_unknown_outcome(self.code.name, min(machine._repeats.unanswered)[0])
             machine.enter(branch)
             machine.drop_all()
         return ending
@@ -298,3 +300,13 @@ def silence_replays() -> None:
         return record
 
     logging.setLogRecordFactory(create_record)
+
+
+@functools.lru_cache(maxsize=256)  # A process logs each warning once.
+def _warn_of_unknown_outcome(function: str, step: str) -> None:
+    log.warning(
+        "%s continues with new input while the outcome of %s is unknown, and the next round gets new idempotency keys; "
+        "repeat the step in a loop, or in a child with a key",
+        function,
+        step,
+    )

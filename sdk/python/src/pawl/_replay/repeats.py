@@ -9,6 +9,8 @@ class Repeats:
         self._keys: dict[tuple[str, str], tuple[str, int]] = {}  # the newest reference name and digest for each key
         # The calls whose outcome the code does not know. With a scope, that lasts only while the scope is lost.
         self._unknown: dict[tuple[str, int, int], list[tuple[Record, Address, Scope | None]]] = {}
+        # The names and keys (or reference names) of the steps whose newest call has failed with an unknown outcome.
+        self.unanswered: set[tuple[str, str]] = set()
 
     def link_key(self, call: Call) -> None:
         """Links a step to the previous call with its key. Raises Stall if their arguments differ."""
@@ -21,12 +23,15 @@ class Repeats:
 
     def add_key(self, call: Call, record: Record) -> None:
         self._keys[call.name, call.key] = record.ref, call.digest
+        self.unanswered.discard((call.name, call.key))
 
     def add_unknown(self, promise: Promise, lost: Scope | None = None) -> None:
         """Notes that the code lacks the outcome of a call, or of the open calls of a branch."""
         call, record = promise.call, promise.record
         if call is not None and record is not None and (call.kind in KEYED or call.kind == CHILD):
             self._unknown.setdefault((*work_of(call), call.digest), []).append((record, call.address, lost))
+            if record.unknown_outcome and record.delivered and call.kind in KEYED:
+                self.unanswered.add((call.name, call.key or record.ref))
         elif promise.branch is not None:
             for owned in promise.branch.owned:
                 self.add_unknown(owned, lost)
