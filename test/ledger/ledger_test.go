@@ -22,7 +22,8 @@ var (
 	serverBinary = flag.String("pawl", "", "the pawl binary")
 	languageList = flag.String("languages", "", "go, python, typescript or json, separated by spaces or commas; all by default")
 	seedList     = flag.String("seeds", "", "seeds, separated by spaces or commas; by default, PAWL_RUNS seeds from PAWL_SEED")
-	familyList   = flag.String("families", "", "general, builds, backlog, method or fields, separated by spaces or commas; by default, general and a sample of the others")
+	familyList   = flag.String("families", "", "general, builds, keys, backlog, method or fields, separated by spaces or commas; by default, general and a sample of the others")
+	archiveList  = flag.String("archive", "go json", "the languages whose clusters archive every finished execution after a second")
 	maxShrunk    = flag.Int("shrink", 2, "the number of failures to shrink in each language")
 	idleTimeout  = flag.Duration("idle", testwait.Timeout, "the time after which a scenario without progress fails")
 )
@@ -37,6 +38,8 @@ const (
 	parallelRounds = 3
 	// buildSampleRatio limits the family builds to the first fifth of the seeds of a default run.
 	buildSampleRatio = 5
+	// keySampleRatio does the same for the family keys, so that CI's sample has each of its variants once.
+	keySampleRatio = sampleSeeds / keyVariants
 )
 
 // sampledBuildFault limits a default run to one round with builds in each SDK.
@@ -121,7 +124,7 @@ func isFixedSample(seeds []uint64) bool {
 }
 
 func chooseScenarios(t *testing.T, language string, seeds []uint64) (scenarios []scenario) {
-	for _, family := range fields(cmp.Or(*familyList, "general builds method backlog fields")) {
+	for _, family := range fields(cmp.Or(*familyList, "general builds keys method backlog fields")) {
 		for i, s := range seeds {
 			switch {
 			case family == "general":
@@ -130,8 +133,12 @@ func chooseScenarios(t *testing.T, language string, seeds []uint64) (scenarios [
 				if language != "json" && (*familyList != "" || i < len(seeds)/buildSampleRatio && buildFault(s) == sampledBuildFault[language]) {
 					scenarios = append(scenarios, generateBuilds(s))
 				}
+			case family == "keys":
+				if language != "json" && (*familyList != "" || i < len(seeds)/keySampleRatio) {
+					scenarios = append(scenarios, generateKeys(s))
+				}
 			case scriptFamilies[family].generate == nil:
-				t.Fatalf("the family is %q, want general, builds, backlog, method or fields", family)
+				t.Fatalf("the family is %q, want general, builds, keys, backlog, method or fields", family)
 			case language != "json" && (*familyList != "" || i < len(seeds)*scriptFamilies[family].sample/defaultSeeds):
 				scenarios = append(scenarios, generateScript(family, s))
 			}
@@ -238,6 +245,9 @@ func checkCoverage(t *testing.T, language string, seeds []uint64, runs []*run) {
 	}
 	if language != "json" && *familyList == "" {
 		names = slices.Concat(names, requiredOfScripts, promotions)
+	}
+	if language != "json" && *familyList == "" && archivesAtOnce(language) {
+		names = slices.Concat(names, []string{"archived"})
 	}
 	for _, name := range names {
 		if counts[name] == 0 && (general >= defaultSeeds || !slices.Contains(rareInSample, name)) {

@@ -213,6 +213,10 @@ func (r *round) configure(ctx context.Context, fault string) {
 	}
 	// A new cluster refuses functions until its leader knows the versions of all nodes.
 	testwait.NoError(r.t, "the definitions", func() error { return r.client.Apply(ctx, []byte(encode(documents))) })
+	if archivesAtOnce(r.language) {
+		_, err := r.client.Retention().SetMemory(ctx, &apiv1.SetMemoryRequest{Seconds: 1})
+		check(r.t, err)
+	}
 }
 
 // timedDefinition returns the definition of a function or a method with timeLimit.

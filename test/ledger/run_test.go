@@ -53,6 +53,8 @@ type run struct {
 	// held is the item whose payment gets no answer until released is closed.
 	held     string
 	released chan struct{}
+	// exported has the archived executions of the round, up to the cursor exportedTo.
+	exported, exportedTo string
 	// calls lists the bank's requests in order.
 	calls                         []call
 	started, progressed, deployed time.Time
@@ -152,6 +154,9 @@ func (r *run) poll(ctx context.Context) bool {
 		}
 		return false
 	}
+	if r.awaitsArchive(ctx) {
+		return false
+	}
 	r.logf("ended as %s", r.executions[r.root].Execution.Status)
 	r.fail(r.readWallet(ctx))
 	if v := r.check(); v != nil {
@@ -184,7 +189,7 @@ func (r *run) read(ctx context.Context, id string) error {
 			r.resolveParked(ctx, t)
 		}
 		isWait := t.Type == "$signal" || t.Type == "WAIT" && strings.HasPrefix(t.Ref, "w")
-		if isWait && t.Ended == nil && !r.handled[t.Id] {
+		if isWait && t.Ended == nil && !r.handled[t.Id] && !r.awaitsArchive(ctx) {
 			r.handled[t.Id] = true
 			r.signal(ctx, t)
 		}
