@@ -8,6 +8,22 @@ import { recorder } from './support.js'
 
 const strictEcho = pawl.fn('strict_echo', { strict: true }, (n: number) => n)
 const lenientEcho = pawl.fn('lenient_echo', { input: z.number() }, (n) => n)
+let losesResponse = false
+const collect = pawl.step('collect', { retries: 0 }, () => {
+  if (!losesResponse) return
+  losesResponse = false
+  throw new Error('no response')
+})
+const dunning = pawl.fn(
+  'dunning',
+  { strict: true },
+  async ({ round, answered }: { round: number; answered: boolean }): Promise<number> => {
+    if (round > 0) return round
+    const charge = () => collect.options({ key: 'invoice' })()
+    await charge().catch(() => (answered ? charge() : undefined))
+    return pawl.continueWith({ round: 1, answered })
+  },
+)
 const keyed = { key: 'k', ifExists: 'return-existing' } as const
 const logger = recorder()
 const kit = await testKit(undefined, { logger })
@@ -29,19 +45,10 @@ test('a rejected input leaves its key unused, and an ignored one is logged', asy
   assert.match(String(warn.mock.calls[0]?.arguments[0]), /the input was ignored/)
 })
 
-for (const answered of [false, true]) {
-  test(`a continuation ${answered ? 'after a later result logs no' : 'with an unknown outcome logs a'} warning`, async () => {
-    let attempts = 0
-    const collect = pawl.step(`collect_${answered}`, { retries: 0 }, () => {
-      if (attempts++ === 0) throw new Error('no response')
-    })
-    const dunning = pawl.fn(`dunning_${answered}`, { strict: true }, async (round: number): Promise<number> => {
-      if (round > 0) return round
-      const charge = () => collect.options({ key: 'invoice' })()
-      await charge().catch(() => (answered ? charge() : undefined))
-      return pawl.continueWith(1)
-    })
-    assert.equal(await kit.run(dunning, 0), 1)
-    assert.equal(logger.lines.join().includes(`the outcome of collect_${answered} is unknown`), !answered)
-  })
-}
+test('a continuation logs a warning only while an outcome is unknown', async () => {
+  for (const answered of [true, false]) {
+    losesResponse = true
+    assert.equal(await kit.run(dunning, { round: 0, answered }), 1)
+    assert.equal(logger.lines.join().includes('the outcome of collect is unknown'), !answered)
+  }
+})
