@@ -359,6 +359,17 @@ func TestRerunFromAnEarlierCallKeepsAnAnsweredFailure(t *testing.T) {
 	})
 }
 
+func TestAdviceNeverRerunsFromAnAnsweredChild(t *testing.T) {
+	withAndWithoutArchiving(t, "", func(f keyedRun) {
+		f.record(undoOf("hold"))
+		failureCases()["keyed fallback"].play(f)
+		f.wantUndone("hold")
+		if advice, err := view.SafestRepair(view.Snapshot(f.a), nil, f.id); err != nil || !strings.Contains(advice, "pawl execution restart") {
+			f.t.Errorf("got the advice %q and %v, want a restart", advice, err)
+		}
+	})
+}
+
 func TestKeyedChildOfAnEarlierRoundKeepsItsFailure(t *testing.T) {
 	withAndWithoutArchiving(t, "", func(f keyedRun) {
 		card := f.failsChild(keyedChild("card", "k"))

@@ -114,6 +114,15 @@ func isCaughtChild(s *state.State, e *state.Execution, t *state.Task) bool {
 	return s.CallOf(t).Call.Kind == def.CallChild && !t.Status.Successful() && !e.Function.FailedBy(t) && !isUnfinishedCall(s, t, 0)
 }
 
+// isAnsweredChild reports whether this run of e, or an earlier one, has answered the failure of the child of t with other work.
+func isAnsweredChild(s *state.State, e *state.Execution, t *state.Task) bool {
+	if o := s.OptionsOfTask(e, t); t.Child.IsZero() || t.Status.Successful() || o.Key == "" && !o.KeysBelow || !s.Since(function.RepairsMarkChildren) {
+		return false
+	}
+	c, found := s.Find(t.Child)
+	return found && function.FailureWasAnswered(s, e, c) || readChildHistory(s, e).answered[t.Child]
+}
+
 func caughtFailure(s *state.State, e *state.Execution, t *state.Task, c effects.Call) effects.CaughtFailure {
 	cause, caused := s.Tasks.Get(types.TaskID{Exec: e.ID, Serial: e.Function.Cause})
 	return effects.CaughtFailure{

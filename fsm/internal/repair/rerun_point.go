@@ -26,6 +26,9 @@ func RerunPoint(s *state.State, e *state.Execution) *state.Task {
 	}
 	first := firstCallToRepeat(s, e, calls, undone)
 	repeatsUndoneWork := func(t *state.Task) bool {
+		if isAnsweredChild(s, e, t) { // A rerun from its call would resume it in addition to its fallback.
+			return false
+		}
 		return len(undone) == 0 || undoneWorkKept(s, e, newCallRerun(s, e, t, false), undone) == ""
 	}
 	if t := s.NewestAttemptOf(e, calls[first].ID); repeatsUndoneWork(t) {
