@@ -7,6 +7,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/internal/function"
 	"github.com/pawlhq/pawl/fsm/internal/state"
 	"github.com/pawlhq/pawl/fsm/internal/view"
 	"github.com/pawlhq/pawl/fsm/types"
@@ -635,4 +636,22 @@ func TestContinuationWithAnUnknownOutcomeIsReported(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestTooManyMarksApplyToAllKeyedChildren(t *testing.T) {
+	withAndWithoutArchiving(t, "", func(f keyedRun) {
+		card := f.failsChild(keyedChild("card", "k"))
+		s := view.StateOf(view.Snapshot(f.a).Shelf().View())
+		var marks function.ChildMarks
+		for n := range uint64(function.MaxChildMarks + 1) {
+			marks.Set(s, function.MarkAnswered, types.ExecID{Lo: n + 1})
+		}
+		stored, _ := s.Find(f.id)
+		e := *stored
+		marks.Store(s, &e)
+		child, _ := s.Find(card.id)
+		if size := e.Links.ChildMarks.Encoded.Size(); size != 16 || !function.FailureWasAnswered(s, &e, child) {
+			f.t.Errorf("got %d bytes of marks, want one mark that covers every child", size)
+		}
+	})
 }

@@ -2,9 +2,7 @@ package function
 
 import (
 	"encoding/binary"
-	"maps"
 	"slices"
-	"sort"
 
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/internal/dispatch"
@@ -37,8 +35,25 @@ const (
 	markBelow                     // MarkUndone, for all executions that are joined inside a child with some name
 )
 
-// ChildMarks maps the hash of each mark to the log index of its repair. The index 0 overrides the mark of an ancestor.
-type ChildMarks map[uint64]uint64
+// ChildMarks collects the marks of one repair. The zero value is empty.
+type ChildMarks struct {
+	hashes []uint64
+	// indexes has the log index of the repair that has set each mark. The index 0 overrides the mark of an ancestor.
+	indexes map[uint64]uint64
+}
+
+// Len returns the number of marks.
+func (m *ChildMarks) Len() int { return len(m.hashes) }
+
+func (m *ChildMarks) put(hash, index uint64) {
+	if m.indexes == nil {
+		m.indexes = map[uint64]uint64{}
+	}
+	if _, known := m.indexes[hash]; !known {
+		m.hashes = append(m.hashes, hash)
+	}
+	m.indexes[hash] = index
+}
 
 func markHash(kind MarkKind, id types.ExecID, name string, numbers ...uint64) uint64 {
 	return dispatch.DeriveWorkID(command.WorkID(id), dispatch.WorkOfChild, name, numbers...).Lo&^3 | uint64(kind)
@@ -51,48 +66,48 @@ func abandonedMark(child types.ExecID, caller types.TaskID) uint64 {
 }
 
 // Set adds a mark for an execution. It applies until that execution runs again.
-func (m ChildMarks) Set(s *state.State, kind MarkKind, id types.ExecID) {
-	m[markOf(kind, id)] = s.Index
+func (m *ChildMarks) Set(s *state.State, kind MarkKind, id types.ExecID) {
+	m.put(markOf(kind, id), s.Index)
 }
 
 // Clear overrides a mark for an execution.
-func (m ChildMarks) Clear(kind MarkKind, id types.ExecID) { m[markOf(kind, id)] = 0 }
+func (m *ChildMarks) Clear(kind MarkKind, id types.ExecID) { m.put(markOf(kind, id), 0) }
 
 // SetAbandoned lets a new call take a child over, as long as caller is its parent task.
-func (m ChildMarks) SetAbandoned(s *state.State, child types.ExecID, caller types.TaskID) {
-	m[abandonedMark(child, caller)] = s.Index
+func (m *ChildMarks) SetAbandoned(s *state.State, child types.ExecID, caller types.TaskID) {
+	m.put(abandonedMark(child, caller), s.Index)
 }
 
 // SetUndoneBelow is MarkUndone for the executions that a child with this name, or one of its descendants, joins.
-func (m ChildMarks) SetUndoneBelow(s *state.State, name string) {
-	m[markHash(markBelow, types.ExecID{}, name)] = s.Index
+func (m *ChildMarks) SetUndoneBelow(s *state.State, name string) {
+	m.put(markHash(markBelow, types.ExecID{}, name), s.Index)
 }
 
 // Inherit adds the stored marks of e that m lacks.
-func (m ChildMarks) Inherit(e *state.Execution) {
+func (m *ChildMarks) Inherit(e *state.Execution) {
 	for mark := range slices.Chunk(encodedMarks(e), markSize) {
 		hash := binary.BigEndian.Uint64(mark)
-		if _, known := m[hash]; !known {
-			m[hash] = binary.BigEndian.Uint64(mark[8:])
+		if _, known := m.indexes[hash]; !known {
+			m.put(hash, binary.BigEndian.Uint64(mark[8:]))
 		}
 	}
 }
 
 // Store replaces the marks of e, which the caller must be allowed to change. Above MaxChildMarks, it stores one mark of
 // each kind for all executions instead, so that no child is resumed or joined by mistake.
-func (m ChildMarks) Store(s *state.State, e *state.Execution) {
-	hashes := slices.Sorted(maps.Keys(m))
+func (m *ChildMarks) Store(s *state.State, e *state.Execution) {
+	hashes := slices.Sorted(slices.Values(m.hashes))
 	if len(hashes) > MaxChildMarks {
-		all := ChildMarks{}
+		var all ChildMarks
 		for _, hash := range hashes {
-			all[markOf(MarkKind(hash&1), types.ExecID{})] = s.Index // markAbandoned becomes MarkAnswered, and markBelow MarkUndone.
+			all.put(markOf(MarkKind(hash&1), types.ExecID{}), s.Index) // markAbandoned becomes MarkAnswered, and markBelow MarkUndone.
 		}
 		all.Store(s, e)
 		return
 	}
 	encoded := make([]byte, 0, len(hashes)*markSize)
 	for _, hash := range hashes {
-		encoded = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(encoded, hash), m[hash])
+		encoded = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(encoded, hash), m.indexes[hash])
 	}
 	s.Spend(len(encoded) / state.PayloadUnit)
 	s.Link(e, func(l *state.Links) { l.ChildMarks = &state.ChildMarks{Encoded: state.RawData(encoded)} })
@@ -108,11 +123,18 @@ func encodedMarks(e *state.Execution) []byte {
 // storedMark returns the log index of a mark of e.
 func storedMark(e *state.Execution, hash uint64) (index uint64, found bool) {
 	b := encodedMarks(e)
-	i := markSize * sort.Search(len(b)/markSize, func(i int) bool { return binary.BigEndian.Uint64(b[i*markSize:]) >= hash })
-	if i == len(b) || binary.BigEndian.Uint64(b[i:]) != hash {
-		return 0, false
+	for low, high := 0, len(b)/markSize; low < high; {
+		middle := (low + high) / 2
+		switch stored := binary.BigEndian.Uint64(b[middle*markSize:]); {
+		case stored == hash:
+			return binary.BigEndian.Uint64(b[middle*markSize+8:]), true
+		case stored < hash:
+			low = middle + 1
+		default:
+			high = middle
+		}
 	}
-	return binary.BigEndian.Uint64(b[i+8:]), true
+	return 0, false
 }
 
 // findMark is storedMark for e or its nearest ancestor that has the mark.

@@ -52,7 +52,7 @@ func newKeyedPlan(s *state.State, owner *state.Execution, from *state.Task) *key
 	if !s.Since(function.RepairsMarkChildren) {
 		return nil
 	}
-	return &keyedPlan{owner: owner.ID, from: from, marks: function.ChildMarks{}, histories: map[types.ExecID]*childHistory{}, planned: map[types.ExecID]bool{}}
+	return &keyedPlan{owner: owner.ID, from: from, histories: map[types.ExecID]*childHistory{}, planned: map[types.ExecID]bool{}}
 }
 
 // enter returns the history of an execution whose calls the repair repeats. k may be nil.
@@ -235,11 +235,11 @@ func (p *Planner) finishKeyed(c *state.Change) {
 		return
 	}
 	p.NoteFirst(k.notes()...)
-	if len(k.marks) == 0 {
+	if k.marks.Len() == 0 {
 		return
 	}
 	e, _ := s.Find(k.owner)
-	if k.marks.Inherit(e); len(k.marks) > function.MaxChildMarks {
+	if k.marks.Inherit(e); k.marks.Len() > function.MaxChildMarks {
 		p.Incomplete = true
 		p.NoteFirst("there are too many keyed children to decide each one, so the failed ones may keep their errors, and the completed ones may count as undone")
 	}
