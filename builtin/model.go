@@ -41,7 +41,7 @@ func (m *models) answer(ctx context.Context, v fsm.View, i def.Integration, l fs
 	if err := m.post(ctx, i, f, l.Context, "chat/completions", c, &a); err != nil {
 		return nil, err
 	}
-	if err := m.checkToolCalls(ctx, &a, f, checksToolNames(f, v.WouldRetry(l.Task))); err != nil {
+	if err := m.checkToolCalls(ctx, &a, f, checksToolNames(f, v.WouldRetry(l.Task) || v.MayRunTasksByName(l.Task))); err != nil {
 		return a.Usage.output(), err
 	}
 	return a.output(f)

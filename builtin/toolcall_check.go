@@ -17,9 +17,9 @@ import (
 const notOfferedOptions = `{"toolWasNotOffered":true}`
 
 // checksToolNames reports whether the call of a tool that was not offered fails the attempt. If only
-// validateToolArguments is false, the step uses its retries first, and passes such a call on instead of failing.
-func checksToolNames(f *fields, wouldRetry bool) bool {
-	return f.flag("validateToolNames", f.flag("validateToolArguments", true) || wouldRetry)
+// validateToolArguments is false, it fails only if mustFail: a retry could replace the call, or the execution could run it.
+func checksToolNames(f *fields, mustFail bool) bool {
+	return f.flag("validateToolNames", f.flag("validateToolArguments", true) || mustFail)
 }
 
 // checkToolCalls returns an error unless every tool call of an answer is complete and passes the enabled checks.

@@ -2,6 +2,7 @@ package view
 
 import (
 	"github.com/pawlhq/pawl/fsm/command"
+	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/internal/admin"
 	"github.com/pawlhq/pawl/fsm/internal/flow"
 	"github.com/pawlhq/pawl/fsm/types"
@@ -41,4 +42,20 @@ func (v View) Prompted(id types.ExecID) bool {
 func (v View) WouldRetry(id types.TaskID) bool {
 	t, ok := StateOf(v).FindTask(id)
 	return ok && flow.WouldRetry(StateOf(v), t)
+}
+
+// MayRunTasksByName reports whether the execution of a task can use a name from its output to select another task.
+// That applies to a function, and to a definition with a DYNAMIC step.
+func (v View) MayRunTasksByName(id types.TaskID) bool {
+	e, ok := StateOf(v).Find(id.Exec)
+	if !ok || e.Function != nil {
+		return ok
+	}
+	nodes := StateOf(v).PlanOf(e).Nodes
+	for i := range nodes {
+		if nodes[i].Kind == def.Dynamic {
+			return true
+		}
+	}
+	return false
 }

@@ -49,7 +49,7 @@ def model(client: pawl.Client, *calls: tuple[str, dict[str, Any]]) -> Iterator[N
             server.shutdown()
 
 
-def run_tools(address: str, retries: int, *tools: str) -> tuple[str, list[str]]:
+def run_tools(address: str, retries: int, *tools: str, dynamic: bool = False) -> tuple[str, list[str]]:
     """Returns the status of the workflow and the tools that ran. The model calls one tool in each attempt."""
     ran: list[str] = []
 
@@ -68,6 +68,8 @@ def run_tools(address: str, retries: int, *tools: str) -> tuple[str, list[str]]:
     fork |= {"dynamicForkTasksParam": "calls", "dynamicForkTasksInputParamName": "inputs"}
     fork["inputParameters"] = {"calls": "${think.output.toolCalls}", "inputs": {}}
     join = {"name": "all", "taskReferenceName": "all", "type": "JOIN"}
+    by_name = {"name": "run", "taskReferenceName": "run", "type": "DYNAMIC", "dynamicTaskNameParam": "method"}
+    by_name["inputParameters"] = {"method": "${think.output.toolCalls[0].name}"}
     with (
         pawl.Client(address) as client,
         model(client, *((name, {}) for name in tools)),
@@ -76,7 +78,7 @@ def run_tools(address: str, retries: int, *tools: str) -> tuple[str, list[str]]:
         client.apply(
             [
                 {"name": "think", "retryCount": retries, "retryDelaySeconds": 0},
-                {"name": "agent", "tasks": [think, fork, join]},
+                {"name": "agent", "tasks": [think, by_name] if dynamic else [think, fork, join]},
             ]
         )
         try:
@@ -86,9 +88,11 @@ def run_tools(address: str, retries: int, *tools: str) -> tuple[str, list[str]]:
     return "COMPLETED", ran
 
 
-def test_a_tool_that_was_not_offered_never_runs(address: str) -> None:
+@pytest.mark.parametrize("dynamic", [False, True], ids=["fork", "dynamic"])
+def test_a_tool_that_was_not_offered_never_runs(address: str, dynamic: bool) -> None:
     """tasks/llm.md: "A tool call fails the attempt if it ... names a tool that was not offered"."""
-    assert run_tools(address, 0, "close_account") == ("FAILED", [])
+    assert run_tools(address, 0, "close_account", dynamic=dynamic) == ("FAILED", [])
+    assert run_tools(address, 0, "lookup", dynamic=dynamic) == ("COMPLETED", ["lookup"])
 
 
 def test_a_call_of_an_unknown_tool_is_retried(address: str) -> None:
