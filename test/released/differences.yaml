@@ -165,6 +165,51 @@
 # Contradictions between 0.4.0 and 0.5.0
 
 - kind: break
+  guide: Reruns a failed or terminated function
+  change: A rerun from a successful call keeps the results of other batch items. 0.4.0 repeated them.
+  conflict: A script of 0.5.0 reruns one item, and expects that the other items do not pay again.
+  option: The rerun option all_later.
+  failures:
+    - programs: [0.4.0 manual/python/test_rerun_later_calls.py]
+      test: test_a_rerun_repeats_the_later_items_of_a_batch
+      output: the rerun charged [20100]
+
+- kind: break
+  guide: Has LLM tasks whose tools accept arguments outside their schema
+  change: A tool call that does not match its schema fails the attempt. 0.4.0 passed it on.
+  conflict: A workflow of 0.5.0 relies on the check to keep invalid arguments from its tools.
+  option: The input validateToolArguments=false.
+  failures:
+    - {programs: [0.4.0 manual/python/test_tool_calls.py], test: "test_a_tool_gets_arguments_that_differ_from_its_schema[text-default]", output: set validateToolArguments to false}
+    - {programs: [0.4.0 manual/python/test_tool_calls.py], test: "test_a_tool_gets_arguments_that_differ_from_its_schema[null-default]", output: set validateToolArguments to false}
+
+- kind: break
+  guide: Handles a model's call of an unknown tool
+  change: The call of a tool that was not offered fails the attempt. 0.4.0 passed it on.
+  conflict: A workflow of 0.5.0 can run tools by name, so the model could choose any task.
+  option: The input validateToolNames=false.
+  failures:
+    - {programs: [0.4.0 manual/python/test_tool_calls.py], test: "test_an_unknown_tool_reaches_the_default_case[default]", output: set validateToolNames to false}
+
+- kind: break
+  guide: Uses the handle that CALL_MCP_TOOL gets
+  change: CALL_MCP_TOOL waits for a slow Pawl tool. 0.4.0 returned its handle.
+  conflict: A workflow of 0.5.0 uses the task's output as the tool's result.
+  option: The input pawlReturnHandle=true.
+  failures:
+    - {programs: [0.4.0 manual/python/test_mcp_handle.py], test: "test_a_slow_tool_returns_its_handle[default]", output: the caller still waits}
+
+- kind: break
+  guide: Has a TypeScript MCP tool
+  change: A TypeScript MCP tool rejects undeclared arguments. 0.4.0 dropped them.
+  conflict: In 0.5.0, a misspelled argument starts nothing. Dropping it would run the tool with the default value.
+  option: The tool option allowUndeclaredArguments.
+  failures:
+    - programs: [0.4.0 manual/typescript/tool-arguments.test.ts]
+      test: a host adds an argument to the call of a tool
+      output: has sessionId, which is not allowed
+
+- kind: break
   guide: Has workers of different functions
   change: A program's own steps run only on workers of the calling function.
   conflict: In 0.5.0, two services can declare different steps with the same name.
@@ -219,6 +264,29 @@
     - {programs: *process, test: test_sighup_stops_a_node, output: the node ignored SIGHUP}
 
 # Accepted differences
+
+- kind: accepted
+  guide: Has a worker whose only grant for a step is
+  change: The pattern APPLICATION/*:* grants only the names of the caller's other patterns.
+  corrects: The advised pattern let a restricted worker read and complete the tasks of other steps and applications.
+  failures:
+    - {programs: [0.5.0 manual/python/test_build_grants.py], test: test_the_pattern_for_builds_alone_grants_every_step_of_a_domain, output: also needs the pattern}
+
+- kind: accepted
+  guide: Expects `pawl doctor` to exit with 10 for a name clash
+  change: A name clash of steps is advice.
+  corrects: The health check of services that correctly share a step failed with exit code 10.
+  failures:
+    - {programs: [0.5.0 manual/python/test_step_clash.py], test: test_a_name_clash_changes_the_exit_code, output: the clash is not a warning}
+
+- kind: accepted
+  guide: Uses `compensate --discard-earlier-rounds` after
+  change: discard_earlier_rounds is refused if a restart or a rerun may have repeated a payment.
+  corrects: It refunded a valid payment if the restarted code had not paid again.
+  failures:
+    - programs: [0.5.0 manual/python/test_compensate.py]
+      test: test_discard_refunds_the_payment_that_a_restart_has_repeated
+      output: cannot discard the earlier rounds
 
 - kind: accepted
   guide: Has a step whose result cannot be stored
