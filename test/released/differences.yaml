@@ -165,6 +165,15 @@
 # Contradictions between 0.4.0 and 0.5.0
 
 - kind: break
+  guide: Relies on the first of several waits winning
+  change: A wait on several names receives the oldest message, and asyncio.wait lists newer ones as pending.
+  conflict: In 0.5.0, a checkout does not overtake older items, and a program can pop one task from done.
+  option: The function option message_order="code".
+  failures:
+    - {programs: &order [0.4.0 manual/python/test_message_order.py], test: test_the_first_wait_of_a_select_wins, output: the revoked approval was paid}
+    - {programs: *order, test: test_asyncio_wait_lists_every_finished_task, output: the revoked approval was paid}
+
+- kind: break
   guide: Reruns a failed or terminated function
   change: A rerun from a successful call keeps the results of other batch items. 0.4.0 repeated them.
   conflict: A script of 0.5.0 reruns one item, and expects that the other items do not pay again.
@@ -264,6 +273,30 @@
     - {programs: *process, test: test_sighup_stops_a_node, output: the node ignored SIGHUP}
 
 # Accepted differences
+
+- kind: accepted
+  guide: Restarts a strict function that registers a compensation
+  change: After a restart, a strict keyed call is parked if a compensation that was registered after it has run.
+  corrects: The call joined work that the compensation had undone, so the execution completed without its payment.
+  failures:
+    - programs: &keyed [0.5.0 manual/python/test_keyed_children.py]
+      test: test_a_restart_joins_a_child_before_an_unrelated_registration
+      output: a compensation may have undone its work
+
+- kind: accepted
+  guide: Restarts a function that calls a step
+  change: A restart does not resume a keyed child whose failure the code has answered with another effect.
+  corrects: The child resumed in addition to its fallback, which paid twice.
+  failures:
+    - programs: *keyed
+      test: test_a_restart_resumes_a_collected_failure_after_an_alert_in_its_item
+      output: "FAILED: some are unpaid"
+
+- kind: accepted
+  change: The message of such a task returns to the inbox.
+  corrects: The function stalled at its next wait for that name.
+  failures:
+    - {programs: [0.5.0 sdk/python/tests/test_arrival_order.py], test: test_canceling_a_task_that_has_its_message_stalls_instead_of_losing_it, output: no task or timer can continue the execution}
 
 - kind: accepted
   guide: Has a worker whose only grant for a step is
