@@ -593,11 +593,24 @@ func TestJoinOfAnUndoneRoundIsParked(t *testing.T) {
 	})
 }
 
+func TestCompensationThatPrecedesAllEffectsParksALaterJoin(t *testing.T) {
+	withAndWithoutArchiving(t, "", func(f keyedRun) {
+		f.record(inMainBranch(undoOf("payout")))
+		f.completesChild(strictKeyedCall(def.CallChild))
+		f.failAtStep()
+		f.wantUndone("payout")
+		wantPlanNote(f.t, f.restarts(), "may have undone")
+		f.calls(strictKeyedCall(def.CallChild))
+		f.wantParkedCalls(1)
+	})
+}
+
 func TestUnrelatedCompensationsDoNotParkAJoin(t *testing.T) {
 	for _, name := range []string{"registered before", "declared", "other item", "not run"} {
 		withAndWithoutArchiving(t, name, func(f keyedRun) {
 			call := callInItem(strictKeyedCall(def.CallChild), 1)
 			if name == "registered before" {
+				f.complete(f.pays(payIn("pay")), `{}`)
 				f.record(undoOf("hold"))
 			}
 			f.completesChild(call)

@@ -276,11 +276,14 @@
 
 - kind: accepted
   guide: Restarts a strict function that registers a compensation
-  change: After a restart, a strict keyed call is parked if a compensation that was registered after it has run.
+  change: After a restart, a strict keyed call is parked if a compensation that was registered after it, or before all effects, has run.
   corrects: The call joined work that the compensation had undone, so the execution completed without its payment.
   failures:
     - programs: &keyed [0.5.0 manual/python/test_keyed_children.py]
       test: test_a_restart_joins_a_child_before_an_unrelated_registration
+      output: a compensation may have undone its work
+    - programs: *keyed
+      test: test_a_restart_joins_a_child_after_a_registration_that_precedes_all_effects
       output: a compensation may have undone its work
 
 - kind: accepted

@@ -2,6 +2,7 @@ package repair
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/pawlhq/pawl/fsm/def"
@@ -22,17 +23,21 @@ type childHistory struct {
 	undone map[uint32]bool
 	// ranRegistered means that a registered compensation has run, and ranUnknown that the records lack its registration.
 	ranRegistered, ranUnknown bool
+	// registeredFirst has the names of the compensations that were registered before any effect that they could undo.
+	// They must be meant for later calls.
+	registeredFirst map[string]bool
 }
 
 // readChildHistory reads all calls of a function, like effects.AnalyzeRetry.
 func readChildHistory(s *state.State, e *state.Execution) *childHistory {
-	h, left := &childHistory{answered: map[types.ExecID]bool{}}, state.MaxPlanRows
+	h, left := &childHistory{answered: map[types.ExecID]bool{}, registeredFirst: map[string]bool{}}, state.MaxPlanRows
 	compensated, newest := function.CompensatedKeys(s, e, &left), map[types.ExecID]uint32{}
 	var (
 		starts   []effects.Failure
 		failures []effects.CaughtFailure
 		later    []effects.LaterCall
 		sources  []uint32
+		acted    bool // an earlier call has an effect, and declares no compensation
 	)
 	for id, f := range s.Fragments.From(types.TaskID{Exec: e.ID}) {
 		if id.Exec != e.ID {
@@ -46,7 +51,10 @@ func readChildHistory(s *state.State, e *state.Execution) *childHistory {
 			}
 			continue
 		}
-		c.Key = f.Call.Options().Key
+		if c.Kind == def.CallCompensation && !acted {
+			h.registeredFirst[c.Name] = true
+		}
+		c.Key, acted = f.Call.Options().Key, acted || c.Kind.HasEffect() && !c.Declares
 		if len(failures) > 0 {
 			if stands := callStands(s, e, t, compensated); stands || c.Kind == def.CallChild {
 				later = append(later, effects.LaterCall{Call: c, Stands: stands})
@@ -82,17 +90,19 @@ func (h *childHistory) noteCompensation(s *state.State, e *state.Execution, c ef
 
 // findUndone sets h.undone. sources has the results of noteCompensation.
 func (h *childHistory) findUndone(s *state.State, e *state.Execution, starts []effects.Failure, sources []uint32) {
-	var registrations, declaring []effects.Call
+	var registrations, first, declaring []effects.Call
 	for _, id := range slices.Sorted(slices.Values(sources)) {
 		switch f, ok := s.Fragments.Get(types.TaskID{Exec: e.ID, Serial: id}); {
 		case !ok:
 		case f.Call.Kind == def.CallChild:
 			declaring = append(declaring, f.Facts())
+		case h.registeredFirst[f.Call.Name]:
+			first = append(first, effects.Call{ID: math.MaxUint32, Branch: f.Facts().Branch})
 		default:
 			registrations = append(registrations, f.Facts())
 		}
 	}
-	h.undone = effects.PossiblyUndone(starts, registrations)
+	h.undone = effects.PossiblyUndone(starts, append(registrations, first...))
 	for _, c := range declaring {
 		h.undone[c.ID] = true
 	}

@@ -235,6 +235,10 @@ func (p *Planner) finishKeyed(c *state.Change) {
 		return
 	}
 	p.NoteFirst(k.notes()...)
+	if k.ranRegistered {
+		p.Warn("a compensation that was registered before a keyed call, or in another branch, is assumed not to have undone that call " +
+			"(if it has, first restart the keyed child, because the call only gets its old result)")
+	}
 	if k.marks.Len() == 0 {
 		return
 	}
@@ -269,9 +273,6 @@ func (k *keyedPlan) notes() (notes []string) {
 			joinsResult:   command.Join(keyed, " gets its old result"),
 			joinsInside:   command.Join("the keyed calls inside ", call, " get their old results or errors"),
 		}[outcome])
-	}
-	if k.ranRegistered {
-		notes = append(notes, "a compensation that was registered before a keyed call, or in another branch, is assumed not to have undone that call")
 	}
 	return notes
 }

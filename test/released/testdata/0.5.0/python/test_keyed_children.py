@@ -145,12 +145,13 @@ def test_a_restart_joins_a_child_despite_unrelated_compensations() -> None:
 
     @pawl.function(strict=True)
     def sale() -> None:
+        shop.perform("hold")
         pawl.compensate(shop.perform, "release")
         shop.pay("ada")
         charge()
         shop.perform("mail")
 
-    assert shop.restart(sale, charge, refund) == ["charge", "mail", "pay ada", "prepare ada", "release"]
+    assert shop.restart(sale, charge, refund) == ["charge", "hold", "hold", "mail", "pay ada", "prepare ada", "release"]
 
 
 def test_a_restart_joins_a_child_before_an_unrelated_registration() -> None:
@@ -162,6 +163,19 @@ def test_a_restart_joins_a_child_before_an_unrelated_registration() -> None:
         shop.pay("ada")
         shop.perform("hold")
         pawl.compensate(shop.perform, "release")
+        shop.perform("mail")
+
+    assert shop.restart(sale).count("pay ada") == 1
+
+
+def test_a_restart_joins_a_child_after_a_registration_that_precedes_all_effects() -> None:
+    """Such a registration is usually meant for the calls that follow it."""
+    shop = Shop()
+
+    @pawl.function(strict=True)
+    def sale() -> None:
+        pawl.compensate(shop.perform, "apologise")
+        shop.pay("ada")
         shop.perform("mail")
 
     assert shop.restart(sale).count("pay ada") == 1
