@@ -26,6 +26,8 @@ type RemainingCompensation struct {
 	InDoubt bool
 	// Reason says why it has failed or did not run. Key is the idempotency key of a failed one.
 	Reason, Key string
+	// CompensatedKey is the idempotency key of the step that declares it, or empty.
+	CompensatedKey string
 }
 
 // MaxListedInputBytes limits the size of RemainingCompensation.Input.
@@ -41,7 +43,7 @@ func (v View) RemainingCompensations(id types.ExecID) (list []RemainingCompensat
 	rows := flow.ListedCompensations(s, e)
 	for _, c := range rows[:min(len(rows), command.MaxListedCompensations)] {
 		item := RemainingCompensation{Number: flow.CompensationNumber(c), Name: cmp.Or(c.TaskType(), c.Ref),
-			EarlierRound: flow.OfEarlierRound(s, e, c), InDoubt: flow.InDoubt(s, e, c), Reason: e.NotRunReason(&c)}
+			EarlierRound: flow.OfEarlierRound(s, e, c), InDoubt: flow.InDoubt(s, e, c), Reason: e.NotRunReason(&c), CompensatedKey: c.Call.Key}
 		if c.Attempt != nil {
 			item.Reason, item.Key = c.Attempt.Reason, c.Attempt.Key.String()
 		}

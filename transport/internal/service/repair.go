@@ -113,7 +113,7 @@ func remainingCompensations(v fsm.View, id fsm.ExecID) (list []*apiv1.RemainingC
 	for _, c := range v.RemainingCompensations(id) {
 		list = append(list, &apiv1.RemainingCompensation{
 			Number: c.Number, Name: wire.ValidText(c.Name), Input: wire.ValidText(string(c.Input)), EarlierRound: c.EarlierRound, InDoubt: c.InDoubt,
-			Reason: wire.ValidText(c.Reason), IdempotencyKey: c.Key,
+			Reason: wire.ValidText(c.Reason), IdempotencyKey: c.Key, CompensatedKey: c.CompensatedKey,
 		})
 	}
 	return list

@@ -362,7 +362,7 @@ export type StartExecutionRequestStrategy = 'FAIL' | 'RETURN_EXISTING' | 'FAIL_O
 export interface StartExecutionResponse { executionId?: string; position?: string; existing?: boolean; warnings?: Problem[]; differentInput?: boolean; }
 export interface GetExecutionRequest { executionId?: string; tasks?: boolean; firstSerial?: number; taskLimit?: number; read?: Read; messages?: boolean; pageBySize?: boolean; compensations?: boolean; }
 export interface GetExecutionResponse { execution?: Execution; tasks?: Task[]; nextSerial?: number; position?: string; unreadMessages?: UnreadMessage[]; compensations?: RemainingCompensation[]; }
-export interface RemainingCompensation { number?: number; name?: string; input?: string; earlierRound?: boolean; inDoubt?: boolean; reason?: string; idempotencyKey?: string; }
+export interface RemainingCompensation { number?: number; name?: string; input?: string; earlierRound?: boolean; inDoubt?: boolean; reason?: string; idempotencyKey?: string; compensatedKey?: string; }
 export interface FindExecutionRequest { definition?: string; key?: string; scope?: string; read?: Read; }
 export interface FindExecutionResponse { executionId?: string; position?: string; }
 export interface ListExecutionsRequest { definition?: string; status?: ExecutionStatus; correlation?: string; cursor?: string; limit?: number; read?: Read; query?: string; text?: string; sort?: string; count?: boolean; tally?: boolean; search?: string; timeZone?: string; }

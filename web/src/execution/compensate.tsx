@@ -98,11 +98,13 @@ function ChoiceList({ executionId, mayRun, value, onChange }: InputProps & { exe
   )
 }
 
-function Description({ input, reason, idempotencyKey, inDoubt, earlierRound }: RemainingCompensation) {
+function Description(compensation: RemainingCompensation) {
+  const { input, reason, idempotencyKey, compensatedKey, inDoubt, earlierRound } = compensation
   return (
     <>
       <code class="input">{input ?? 'The input is too large to list.'}</code>
       <small>
+        {compensatedKey && `It undoes the step with the idempotency key ${compensatedKey}. `}
         {idempotencyKey ? `Failed with the idempotency key ${idempotencyKey}: ${reason}. ` : 'It has not run. '}
         {inDoubt
           ? 'A restart or a rerun may have repeated its work. Check whether that work is a duplicate or still valid.'

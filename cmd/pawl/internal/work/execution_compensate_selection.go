@@ -45,7 +45,7 @@ func (o compensateOptions) checkSelection(ids []string) error {
 
 // resolve applies --run and --dismiss. The server performs the dry run.
 func (o compensateOptions) resolve(ctx context.Context, g *cli.Globals, cmd *cobra.Command, c *pawl.Client, id string) error {
-	if err := cli.RequireFeature(ctx, c, true, "compensation_selection", "run and dismiss"); err != nil {
+	if err := cli.RequireFeature(ctx, c, true, "compensation_selection", "run or dismiss"); err != nil {
 		return err
 	}
 	// The list is only for display, and an operator may lack the permission to read it.
@@ -106,6 +106,9 @@ func (o compensateOptions) printCompensations(out io.Writer, res *apiv1.GetExecu
 		fmt.Fprintf(out, "and %d more\n", more)
 	}
 	for _, c := range res.Compensations {
+		if c.CompensatedKey != "" {
+			fmt.Fprintf(out, "Compensation %d undoes the step with the idempotency key %s.\n", c.Number, c.CompensatedKey)
+		}
 		if c.IdempotencyKey != "" {
 			fmt.Fprintf(out, "Compensation %d has failed with the idempotency key %s: %s\n", c.Number, c.IdempotencyKey, cli.InLine(c.Reason))
 		}

@@ -10,6 +10,8 @@ export interface RemainingCompensation {
   reason: string
   /** The key of its failed attempts, or empty if it has not started. */
   idempotencyKey: string
+  /** The idempotency key of the step that it undoes, or empty if the code has registered it. */
+  compensatedKey: string
   /** Whether the function has received new input since it was recorded. */
   earlierRound: boolean
   /** Whether a restart or a rerun may have repeated its work, which may be a duplicate or still valid. */
@@ -18,8 +20,8 @@ export interface RemainingCompensation {
 
 /** Returns the public fields of a protobuf message. */
 export function remainingCompensation(message: RemainingCompensation): RemainingCompensation {
-  const { number, name, input, reason, idempotencyKey, earlierRound, inDoubt } = message
-  return { number, name, input, reason, idempotencyKey, earlierRound, inDoubt }
+  const { number, name, input, reason, idempotencyKey, compensatedKey, earlierRound, inDoubt } = message
+  return { number, name, input, reason, idempotencyKey, compensatedKey, earlierRound, inDoubt }
 }
 
 /**

@@ -1292,6 +1292,8 @@ type RemainingCompensation struct {
 	Reason string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
 	// The idempotency key of its failed attempts, or empty if it has not started.
 	IdempotencyKey string `protobuf:"bytes,7,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
+	// The idempotency key of the step that it undoes, or empty if the code has registered it.
+	CompensatedKey string `protobuf:"bytes,8,opt,name=compensated_key,json=compensatedKey,proto3" json:"compensated_key,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -1371,6 +1373,13 @@ func (x *RemainingCompensation) GetReason() string {
 func (x *RemainingCompensation) GetIdempotencyKey() string {
 	if x != nil {
 		return x.IdempotencyKey
+	}
+	return ""
+}
+
+func (x *RemainingCompensation) GetCompensatedKey() string {
+	if x != nil {
+		return x.CompensatedKey
 	}
 	return ""
 }
@@ -6894,7 +6903,7 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"nextSerial\x12\x1a\n" +
 	"\bposition\x18\x04 \x01(\tR\bposition\x12C\n" +
 	"\x0funread_messages\x18\x05 \x03(\v2\x1a.pawl.api.v1.UnreadMessageR\x0eunreadMessages\x12H\n" +
-	"\rcompensations\x18\x06 \x03(\v2\".pawl.api.v1.RemainingCompensationR\rcompensations\"\xda\x01\n" +
+	"\rcompensations\x18\x06 \x03(\v2\".pawl.api.v1.RemainingCompensationR\rcompensations\"\x83\x02\n" +
 	"\x15RemainingCompensation\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -6902,7 +6911,8 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\rearlier_round\x18\x04 \x01(\bR\fearlierRound\x12\x19\n" +
 	"\bin_doubt\x18\x05 \x01(\bR\ainDoubt\x12\x16\n" +
 	"\x06reason\x18\x06 \x01(\tR\x06reason\x12'\n" +
-	"\x0fidempotency_key\x18\a \x01(\tR\x0eidempotencyKey\"\x85\x01\n" +
+	"\x0fidempotency_key\x18\a \x01(\tR\x0eidempotencyKey\x12'\n" +
+	"\x0fcompensated_key\x18\b \x01(\tR\x0ecompensatedKey\"\x85\x01\n" +
 	"\x14FindExecutionRequest\x12\x1e\n" +
 	"\n" +
 	"definition\x18\x01 \x01(\tR\n" +

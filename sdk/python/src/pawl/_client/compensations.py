@@ -22,6 +22,7 @@ class RemainingCompensation:
         input: Its input as JSON, or empty if that exceeds 4 KiB.
         reason: Why it has failed or did not run.
         idempotency_key: The key of its failed attempts, or empty if it has not started.
+        compensated_key: The idempotency key of the step that it undoes, or empty if the code has registered it.
         earlier_round: Whether the function has received new input since it was recorded.
         in_doubt: Whether a restart or a rerun may have repeated its work, which may be a duplicate or still valid.
     """
@@ -31,12 +32,13 @@ class RemainingCompensation:
     input: str
     reason: str
     idempotency_key: str
+    compensated_key: str
     earlier_round: bool
     in_doubt: bool
 
     @classmethod
     def _of(cls, c: pb.RemainingCompensation) -> Self:
-        return cls(c.number, c.name, c.input, c.reason, c.idempotency_key, c.earlier_round, c.in_doubt)
+        return cls(c.number, c.name, c.input, c.reason, c.idempotency_key, c.compensated_key, c.earlier_round, c.in_doubt)
 
 
 def selection_request(

@@ -270,7 +270,7 @@ class GetExecutionResponse(_message.Message):
     def __init__(self, execution: _Optional[_Union[Execution, _Mapping]] = ..., tasks: _Optional[_Iterable[_Union[_task_pb2.Task, _Mapping]]] = ..., next_serial: _Optional[int] = ..., position: _Optional[str] = ..., unread_messages: _Optional[_Iterable[_Union[UnreadMessage, _Mapping]]] = ..., compensations: _Optional[_Iterable[_Union[RemainingCompensation, _Mapping]]] = ...) -> None: ...
 
 class RemainingCompensation(_message.Message):
-    __slots__ = ("number", "name", "input", "earlier_round", "in_doubt", "reason", "idempotency_key")
+    __slots__ = ("number", "name", "input", "earlier_round", "in_doubt", "reason", "idempotency_key", "compensated_key")
     NUMBER_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     INPUT_FIELD_NUMBER: _ClassVar[int]
@@ -278,6 +278,7 @@ class RemainingCompensation(_message.Message):
     IN_DOUBT_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     IDEMPOTENCY_KEY_FIELD_NUMBER: _ClassVar[int]
+    COMPENSATED_KEY_FIELD_NUMBER: _ClassVar[int]
     number: int
     name: str
     input: str
@@ -285,7 +286,8 @@ class RemainingCompensation(_message.Message):
     in_doubt: bool
     reason: str
     idempotency_key: str
-    def __init__(self, number: _Optional[int] = ..., name: _Optional[str] = ..., input: _Optional[str] = ..., earlier_round: bool = ..., in_doubt: bool = ..., reason: _Optional[str] = ..., idempotency_key: _Optional[str] = ...) -> None: ...
+    compensated_key: str
+    def __init__(self, number: _Optional[int] = ..., name: _Optional[str] = ..., input: _Optional[str] = ..., earlier_round: bool = ..., in_doubt: bool = ..., reason: _Optional[str] = ..., idempotency_key: _Optional[str] = ..., compensated_key: _Optional[str] = ...) -> None: ...
 
 class FindExecutionRequest(_message.Message):
     __slots__ = ("definition", "key", "scope", "read")
