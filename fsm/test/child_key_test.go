@@ -199,7 +199,9 @@ type afterFailure struct {
 	item    uint32 // of the failed call
 	calls   []command.Call
 	cause   string // "ship" is a later step that fails, and "" is the function's own error
+	wraps   bool   // the function raises its own error after "ship" has failed
 	resumes bool
+	warns   bool // of a possible fallback
 }
 
 func failureCases() map[string]afterFailure {
@@ -216,12 +218,15 @@ func failureCases() map[string]afterFailure {
 		"keyed fallback of a batch": {item: 1, calls: []command.Call{invoice}},
 		"work after a batch":        {item: 1, calls: []command.Call{alert}, cause: "ship"},
 		"uncaught":                  {cause: "card", resumes: true},
-		"alert and raise":           {calls: []command.Call{alert}, cause: "card", resumes: true},
+		"alert and raise":           {calls: []command.Call{alert}, cause: "card", resumes: true, warns: true},
+		"second provider, wrapped":  {calls: []command.Call{next}, wraps: true},
+		"second pass, wrapped":      {item: 1, calls: []command.Call{alert}, wraps: true},
 		"wrapped":                   {resumes: true},
 		"declined fallback":         {cause: "ship", resumes: true},
 		"other item":                {item: 1, calls: []command.Call{callInItem(alert, 2)}, cause: "ship", resumes: true},
-		"collected with a report":   {item: 1, calls: []command.Call{callInItem(next, 2), alert}, resumes: true},
-		"collected in a loop":       {calls: []command.Call{next, alert}, resumes: true},
+		"collected with a report":   {item: 1, calls: []command.Call{callInItem(next, 2), alert}, resumes: true, warns: true},
+		"collected":                 {item: 1, calls: []command.Call{callInItem(next, 2)}, resumes: true},
+		"collected in a loop":       {calls: []command.Call{next, alert}, resumes: true, warns: true},
 	}
 }
 
@@ -239,7 +244,7 @@ func (c afterFailure) play(f keyedRun) (keyedRun, command.Call) {
 			f.completeCall(later)
 		}
 	}
-	if c.cause == "ship" {
+	if c.cause == "ship" || c.wraps {
 		f.failCall(mainStep("ship", 1))
 	}
 	f.failBy(c.cause)
@@ -256,6 +261,13 @@ func actionOf(p *types.RepairPlan, name string) types.RepairAction {
 	return 0
 }
 
+func wantPlanWarning(t testing.TB, p *types.RepairPlan, text string, want bool) {
+	t.Helper()
+	if strings.Contains(strings.Join(p.Warnings, "\n"), text) != want {
+		t.Errorf("got the warnings %q, want one with %q: %t", p.Warnings, text, want)
+	}
+}
+
 func TestRestartResumesAKeyedChildUnlessItsFailureWasAnswered(t *testing.T) {
 	for name, c := range failureCases() {
 		withAndWithoutArchiving(t, name, func(f keyedRun) {
@@ -268,6 +280,7 @@ func TestRestartResumesAKeyedChildUnlessItsFailureWasAnswered(t *testing.T) {
 			if wantPlanNote(f.t, plan, note); actionOf(plan, "card") != action {
 				f.t.Errorf("got the plan %+v, want the action %d", plan.Groups, action)
 			}
+			wantPlanWarning(f.t, plan, "if that work was a fallback", c.warns)
 			f.calls(call)
 			if card.wantRuns(c.resumes); c.resumes {
 				return
@@ -603,6 +616,34 @@ func TestCompensationThatPrecedesAllEffectsParksALaterJoin(t *testing.T) {
 		f.calls(strictKeyedCall(def.CallChild))
 		f.wantParkedCalls(1)
 	})
+}
+
+func TestChildThatOtherWorkMayHaveUndoneCanBeRestartedFirst(t *testing.T) {
+	for _, undoneBy := range []string{"a compensation", "an error handler"} {
+		withAndWithoutArchiving(t, undoneBy, func(f keyedRun) {
+			keys, call := newKeyLog(t), strictKeyedCall(def.CallChild)
+			if f.completeCall(mainStep("load", 0)); undoneBy == "a compensation" {
+				f.record(inMainBranch(undoOf("payout")))
+			}
+			f.calls(call)
+			payout := f.child("card")
+			f.complete(keys.want("undone", payout.pays(payIn("pay"))), `{}`)
+			payout.returns(`{}`)
+			if f.failCall(mainStep("ship", 2)); undoneBy == "an error handler" {
+				f.completeCall(mainStep("claw_back", 3))
+			}
+			if f.failBy("ship"); undoneBy == "a compensation" {
+				f.wantUndone("payout")
+			}
+			wantPlanWarning(f.t, f.dryPlan(&command.RestartExecution{Exec: f.id}), "first restart the keyed child", true)
+			payout.restarts()
+			f.complete(keys.want("repeated", payout.pays(payIn("pay"))), `{}`)
+			payout.returns(`{}`)
+			f.restarts()
+			f.calls(call)
+			f.wantOutcome("card", state.CallCompleted)
+		})
+	}
 }
 
 func TestUnrelatedCompensationsDoNotParkAJoin(t *testing.T) {

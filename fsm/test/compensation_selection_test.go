@@ -67,7 +67,7 @@ func TestCompensationKeepsItsNumberAndItsKeyWhenItFails(t *testing.T) {
 	g.failNext("bad")
 	c, b, a := g.failUndo(), g.failUndo(), g.failUndo()
 	g.wantNumbers(3, 2, 1)
-	if got := view.Snapshot(g.a).RemainingCompensations(g.id)[0]; got.Key != c.Key.String() || got.Reason != "down" || got.Name != "undo" {
+	if got := view.Snapshot(g.a).RemainingCompensations(g.id)[0]; got.Key != c.Key.String() || got.Reason != "down" || got.Name != "undo" || got.CompensatedKey != c.CompensatedKey || got.CompensatedKey == "" {
 		t.Errorf("got %+v, want the key %s and the reason of the failure", got, c.Key)
 	}
 	g.must(g.selection([]uint32{3}, nil))
@@ -84,6 +84,17 @@ func TestCompensationKeepsItsNumberAndItsKeyWhenItFails(t *testing.T) {
 	g.repeatUndo(a)
 	g.repeatUndo(c)
 	g.wantNumbers()
+}
+
+func TestRerunFromAFailedCompensationWarnsOfTheOthers(t *testing.T) {
+	g := startSaga(t, workflow("s", undoable("a"), undoable("b"), plainStep("bad")))
+	g.succeed("a", "b")
+	g.failNext("bad")
+	b, _ := g.failUndo(), g.failUndo()
+	rerun := &command.RerunExecution{Exec: g.id, Task: b.Task}
+	wantPlanWarning(t, g.dryPlan(rerun), "also runs 1 other compensation", true)
+	g.must(g.selection(nil, []uint32{1}))
+	wantPlanWarning(t, g.dryPlan(rerun), "other compensation", false)
 }
 
 func TestDismissalDoesNotRunAFinishedExecutionAgain(t *testing.T) {

@@ -245,6 +245,16 @@
     - {programs: *services, test: test_a_worker_with_a_domain_changes_the_options_of_a_step, output: the transfer was repeated}
 
 - kind: break
+  guide: Sends the header `Idempotency-Key`
+  change: /call removes the quotes from a key.
+  conflict: In 0.5.0, a client can repeat a call with either spelling. Separate keys would start a second execution.
+  option: None.
+  failures:
+    - programs: [0.4.0 manual/python/test_quoted_keys.py]
+      test: test_headers_with_and_without_quotes_are_different_keys
+      output: both headers have one execution
+
+- kind: break
   guide: Has a token policy
   change: The next model step reports the tokens that an agent's tool has used.
   conflict: A policy of 0.5.0 on both kinds of step would count these tokens twice.

@@ -68,6 +68,28 @@ func Answered(failures []CaughtFailure, calls []LaterCall) map[uint32]bool {
 	return answered
 }
 
+// Followed returns the ids of the failures on which any standing call depends. Unlike Answered, it does not distinguish
+// a fallback from an alert or a report.
+func Followed(failures []Failure, calls []LaterCall) map[uint32]bool {
+	var index failureIndex
+	for _, f := range failures {
+		index.add(f.Branch, f.Entry)
+	}
+	for _, c := range calls {
+		if c.Stands {
+			index.noteCall(Call{After: c.After, Branch: c.Branch})
+		}
+	}
+	followed := map[uint32]bool{}
+	for _, f := range failures {
+		followed[f.ID] = index.calledAgain(Failure{Call: Call{Branch: f.Branch}, Entry: f.Entry})
+	}
+	return followed
+}
+
+// InBatch reports whether a call belongs to an item of a batch.
+func (c Call) InBatch() bool { return len(enclosingItems(c.Branch)) > 0 }
+
 // enclosingItems returns an identifier for each batch item that encloses a branch, outermost first.
 func enclosingItems(b types.Branch) (items []string) {
 	var path []byte

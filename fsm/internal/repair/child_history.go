@@ -19,6 +19,10 @@ import (
 type childHistory struct {
 	// answered has the children whose failure the code has answered with other work. The newest call of a child decides.
 	answered map[types.ExecID]bool
+	// followed has the children after whose failure the code has done any work that depends on it.
+	followed map[types.ExecID]bool
+	// ranHandler means that the code has done such work after the error or the cancellation that has ended it.
+	ranHandler bool
 	// undone has the ids of the calls that a compensation may have undone.
 	undone map[uint32]bool
 	// ranRegistered means that a registered compensation has run, and ranUnknown that the records lack its registration.
@@ -28,17 +32,23 @@ type childHistory struct {
 	registeredFirst map[string]bool
 }
 
+// childRecords holds the calls from which readChildHistory derives its findings.
+type childRecords struct {
+	starts []effects.Failure   // the children and detached starts
+	failed []*state.Task       // the children that have failed or were dropped
+	later  []effects.LaterCall // the calls that follow the first start
+	// lastFailure is the failed effect outside a batch whose error the code has received last, or nil.
+	lastFailure *state.Task
+	newest      map[types.ExecID]uint32 // the id of the newest call of each child
+	sources     []uint32                // the results of noteCompensation
+}
+
 // readChildHistory reads all calls of a function, like effects.AnalyzeRetry.
 func readChildHistory(s *state.State, e *state.Execution) *childHistory {
-	h, left := &childHistory{answered: map[types.ExecID]bool{}, registeredFirst: map[string]bool{}}, state.MaxPlanRows
-	compensated, newest := function.CompensatedKeys(s, e, &left), map[types.ExecID]uint32{}
-	var (
-		starts   []effects.Failure
-		failures []effects.CaughtFailure
-		later    []effects.LaterCall
-		sources  []uint32
-		acted    bool // an earlier call has an effect, and declares no compensation
-	)
+	h := &childHistory{answered: map[types.ExecID]bool{}, followed: map[types.ExecID]bool{}, registeredFirst: map[string]bool{}}
+	r, left := childRecords{newest: map[types.ExecID]uint32{}}, state.MaxPlanRows
+	compensated := function.CompensatedKeys(s, e, &left)
+	acted := false // An earlier call has an effect, and declares no compensation.
 	for id, f := range s.Fragments.From(types.TaskID{Exec: e.ID}) {
 		if id.Exec != e.ID {
 			break
@@ -47,7 +57,7 @@ func readChildHistory(s *state.State, e *state.Execution) *childHistory {
 		c, t := f.Facts(), s.NewestAttempt(e, f)
 		if c.Compensation {
 			if effects.Stands(t.Facts(), flow.DispatchFacts(s, e, t), false) {
-				sources = append(sources, h.noteCompensation(s, e, c))
+				r.sources = append(r.sources, h.noteCompensation(s, e, c))
 			}
 			continue
 		}
@@ -55,25 +65,51 @@ func readChildHistory(s *state.State, e *state.Execution) *childHistory {
 			h.registeredFirst[c.Name] = true
 		}
 		c.Key, acted = f.Call.Options().Key, acted || c.Kind.HasEffect() && !c.Declares
-		if len(failures) > 0 {
+		if len(r.starts) > 0 {
 			if stands := callStands(s, e, t, compensated); stands || c.Kind == def.CallChild {
-				later = append(later, effects.LaterCall{Call: c, Stands: stands})
+				r.later = append(r.later, effects.LaterCall{Call: c, Stands: stands})
 			}
+		}
+		if c.Kind.HasEffect() && !c.InBatch() && hasRetriableFailure(s, t) && (r.lastFailure == nil || t.Entry > r.lastFailure.Entry) {
+			r.lastFailure = t
 		}
 		if target := targetOf(s, e, t); !target.IsZero() {
-			newest[target], starts = c.ID, append(starts, effects.Failure{Call: c, Entry: cmp.Or(t.Entry, c.After+1)})
-			if isCaughtChild(s, e, t) {
-				failures = append(failures, caughtFailure(s, e, t, c))
+			r.newest[target], r.starts = c.ID, append(r.starts, effects.Failure{Call: c, Entry: cmp.Or(t.Entry, c.After+1)})
+			if isCaughtChild(s, e, t) || c.Kind == def.CallChild && e.Function.FailedBy(t) {
+				r.failed = append(r.failed, t)
 			}
 		}
 	}
-	answered := effects.Answered(failures, later)
-	for _, f := range failures {
-		target := targetOf(s, e, s.NewestAttemptOf(e, f.ID))
-		h.answered[target] = answered[newest[target]]
-	}
-	h.findUndone(s, e, starts, sources)
+	h.findAnswers(s, e, &r)
+	h.findUndone(s, e, r.starts, r.sources)
 	return h
+}
+
+// findAnswers sets h.answered, h.followed and h.ranHandler.
+func (h *childHistory) findAnswers(s *state.State, e *state.Execution, r *childRecords) {
+	// A function that raises its own error has usually wrapped the last one that it received.
+	cause, caused := s.Tasks.Get(types.TaskID{Exec: e.ID, Serial: e.Function.Cause})
+	if !caused {
+		cause = r.lastFailure
+	}
+	var caught []effects.CaughtFailure
+	var all []effects.Failure
+	for _, t := range r.failed {
+		f := caughtFailure(s, e, t, cause)
+		if all = append(all, effects.Failure{Call: f.Call, Entry: f.Entry}); !e.Function.FailedBy(t) {
+			caught = append(caught, f)
+		}
+	}
+	answered, followed := effects.Answered(caught, r.later), effects.Followed(all, r.later)
+	for _, t := range r.failed {
+		target := targetOf(s, e, t)
+		h.answered[target], h.followed[target] = answered[r.newest[target]], followed[r.newest[target]]
+	}
+	end := effects.Failure{Entry: e.Function.CancelEntry}
+	if end.Entry == 0 && e.Status == types.Failed && cause != nil && e.IsCall(cause) {
+		end = effects.Failure{Call: s.CallOf(cause).Facts(), Entry: cause.Entry}
+	}
+	h.ranHandler = end.Entry != 0 && effects.Followed([]effects.Failure{end}, r.later)[end.ID]
 }
 
 // noteCompensation returns the id of the call that has declared or registered a compensation, or 0.
@@ -133,11 +169,14 @@ func isAnsweredChild(s *state.State, e *state.Execution, t *state.Task) bool {
 	return found && function.FailureWasAnswered(s, e, c) || readChildHistory(s, e).answered[t.Child]
 }
 
-func caughtFailure(s *state.State, e *state.Execution, t *state.Task, c effects.Call) effects.CaughtFailure {
-	cause, caused := s.Tasks.Get(types.TaskID{Exec: e.ID, Serial: e.Function.Cause})
+// caughtFailure describes the unsuccessful child of t. cause is the call whose error has ended the function, or nil.
+func caughtFailure(s *state.State, e *state.Execution, t, cause *state.Task) effects.CaughtFailure {
+	c := s.CallOf(t).Facts()
+	c.Key = s.CallOf(t).Call.Options().Key
+	wrapsOther := cause != nil && s.NodeOf(e, cause.Node).Name != s.NodeOf(e, t.Node).Name && (e.Function.FailedBy(cause) || cause.Entry > t.Entry)
 	return effects.CaughtFailure{
 		Call: c, Entry: cmp.Or(c.FirstFailure, t.Entry, c.After+1), Dropped: t.Entry == 0 && c.FirstFailure == 0,
-		Collected: e.Status == types.Failed && (!caused || s.NodeOf(e, cause.Node).Name == s.NodeOf(e, t.Node).Name),
+		Collected: e.Status == types.Failed && !wrapsOther,
 	}
 }
 

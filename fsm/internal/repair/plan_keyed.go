@@ -36,17 +36,35 @@ type keyedPlan struct {
 	histories map[types.ExecID]*childHistory
 	planned   map[types.ExecID]bool // the children whose own calls the plan has
 	above     childVerdict          // for the call whose child the planner is reading
-	// ranRegistered means that a joined result relies on the order of a registration and its call.
-	ranRegistered bool
-	calls         [replacesChild]struct {
-		ref    string // of the first call with this outcome
-		target types.ExecID
-		count  int
+	calls     [replacesChild]keyedCalls
+	// maybeUndone has the calls that get an old result although an error handler or a compensation of other work has run.
+	// maybeAnswered has those that run a failed child again although other work has followed its failure.
+	maybeUndone, maybeAnswered keyedCalls
+}
+
+// keyedCalls counts calls, and identifies the first.
+type keyedCalls struct {
+	ref    string
+	target types.ExecID
+	count  int
+}
+
+func (x *keyedCalls) add(s *state.State, e *state.Execution, t *state.Task) {
+	if x.count++; x.count == 1 {
+		x.ref, x.target = t.Ref, targetOf(s, e, t)
 	}
 }
 
+func (x *keyedCalls) String() string {
+	call := command.Quote(command.TruncateTo(x.ref, maxSuggestedCommand))
+	if x.count > 1 {
+		return command.Join(call, " (and ", command.Itoa(int64(x.count-1)), " more)")
+	}
+	return call
+}
+
 // childVerdict holds the findings of childHistory about a call, or about one of the calls that enclose it.
-type childVerdict struct{ answered, undone bool }
+type childVerdict struct{ answered, followed, undone, maybeUndone bool }
 
 func newKeyedPlan(s *state.State, owner *state.Execution, from *state.Task) *keyedPlan {
 	if !s.Since(function.RepairsMarkChildren) {
@@ -85,6 +103,7 @@ func (k *keyedPlan) mark(s *state.State, e *state.Execution, t *state.Task) chil
 	h, call := k.enter(s, e), &s.CallOf(t).Call
 	chosen := k.from != nil && k.from.ID.Exec == e.ID && k.from.Child == target
 	v.answered, v.undone = (v.answered || h.answered[target]) && !chosen, v.undone || h.ranUnknown || h.undone[t.Node.Fragment]
+	v.followed, v.maybeUndone = (v.followed || h.followed[target]) && !chosen, v.maybeUndone || h.ranRegistered || h.ranHandler
 	child, found := s.Find(target)
 	unread := !found && !t.Status.Successful() // Its own compensations are unknown.
 	if call.Kind == def.CallChild && (v.undone || unread) {
@@ -149,11 +168,13 @@ func (p *Planner) repeatWithMarks(e *state.Execution, t *state.Task, undone map[
 		outcome = joinsUndone
 	}
 	if outcome != replacesChild {
-		x := &k.calls[outcome]
-		if x.count++; x.count == 1 {
-			x.ref, x.target = t.Ref, targetOf(s, e, t)
-		}
-		k.ranRegistered = k.ranRegistered || outcome == joinsResult && k.enter(s, e).ranRegistered
+		k.calls[outcome].add(s, e, t)
+	}
+	switch {
+	case v.maybeUndone && (outcome == joinsResult || outcome == joinsInside):
+		k.maybeUndone.add(s, e, t)
+	case v.followed && (outcome == resumesChild || outcome == replacesChild && k.joinsByKey(s, e, t)):
+		k.maybeAnswered.add(s, e, t)
 	}
 }
 
@@ -235,10 +256,7 @@ func (p *Planner) finishKeyed(c *state.Change) {
 		return
 	}
 	p.NoteFirst(k.notes()...)
-	if k.ranRegistered {
-		p.Warn("a compensation that was registered before a keyed call, or in another branch, is assumed not to have undone that call " +
-			"(if it has, first restart the keyed child, because the call only gets its old result)")
-	}
+	p.warnOfKeyedCalls(c)
 	if k.marks.Len() == 0 {
 		return
 	}
@@ -253,20 +271,35 @@ func (p *Planner) finishKeyed(c *state.Change) {
 	k.marks.Store(s, e)
 }
 
-// notes returns at most one note for each outcome.
+// warnOfKeyedCalls adds the risks that the records cannot decide, so that a person is asked.
+func (p *Planner) warnOfKeyedCalls(c *state.Change) {
+	k := p.keyed
+	if x := k.calls[joinsUndone]; x.count > 0 {
+		p.Warn(command.Join("a compensation may have undone the keyed work of ", x.String(), ", which does not run again by itself (",
+			"a keyed call in a strict function is parked until you decide; in any other function it gets the old result, unless you first restart the keyed child)"))
+	}
+	if x := k.maybeUndone; x.count > 0 {
+		p.Warn(command.Join("the keyed work of ", x.String(), " does not run again, although an error handler or a registered compensation has run ",
+			"(if that has undone the work, first restart the keyed child)"))
+	}
+	if x := k.maybeAnswered; x.count > 0 {
+		p.Warn(command.Join("the failed keyed child of ", x.String(), " runs again, although the code has done other work after its failure ",
+			"(if that work was a fallback, this pays twice, so finish the work yourself instead)"))
+	}
+	if x := k.calls[resumesChild]; x.count > 0 && c.Build != "" {
+		p.Warn(command.Join("the keyed child of ", x.String(), " resumes on its own build (to move it, first run `pawl execution retry ", x.target.String(), " --build ", c.Build, "`)"))
+	}
+}
+
+// notes returns at most one note for each outcome that has no warning.
 func (k *keyedPlan) notes() (notes []string) {
 	for outcome, x := range k.calls {
-		if x.count == 0 {
+		if x.count == 0 || keyedOutcome(outcome) == joinsUndone {
 			continue
 		}
-		call, id := command.Quote(command.TruncateTo(x.ref, maxSuggestedCommand)), x.target.String()
-		if x.count > 1 {
-			call = command.Join(call, " (and ", command.Itoa(int64(x.count-1)), " more)")
-		}
+		call, id := x.String(), x.target.String()
 		keyed := command.Join("with its old key and input, ", call)
 		notes = append(notes, [...]string{
-			joinsUndone: command.Join("a compensation may have undone the keyed work of ", call, ", which does not run again by itself: ",
-				"a strict call is parked until you decide, and any other call gets the old result and is listed as uncertain"),
 			keepsAnswered: command.Join(keyed, " gets its old error, because the code has done other work after that failure (to run it anyway, first repair execution ", id, ")"),
 			keepsError:    command.Join(keyed, " gets its old error, because that child cannot resume with this call (first repair execution ", id, ")"),
 			resumesChild:  command.Join(keyed, " resumes that child with its idempotency keys"),

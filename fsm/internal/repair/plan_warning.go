@@ -60,6 +60,7 @@ func (p *Planner) addWarnings(c *state.Change) {
 	}
 	p.warnOfLostMessages(c)
 	p.warnOfOtherCode(c)
+	p.warnOfOtherCompensations(c)
 	if p.keptLater > 0 {
 		p.Warn(command.Join("the rerun keeps the results of ", state.Plural(p.keptLater, "later call", "later calls"),
 			" in other batch items or branches (add `--all-later` to repeat every later call)"))
@@ -113,16 +114,33 @@ func (p *Planner) warnOfOtherCode(c *state.Change) {
 	switch {
 	case lenient:
 		p.Warn(command.Join(text, ", so a renamed or replaced step runs in addition to the recorded one, and can repeat its effect (first replay the execution with the new code)"))
+	case !strict && c.Build != "" && c.E.Function != nil && startsOver(p.S, c):
+		p.Note(text)
 	case strict:
 		p.Note(command.Join(text, " (a strict function stalls if the code omits a recorded effect)"))
 	}
 }
 
+// warnOfOtherCompensations covers a rerun from a failed compensation, which runs all listed ones.
+func (p *Planner) warnOfOtherCompensations(c *state.Change) {
+	if c.From == nil || !p.S.IsUndoTask(p.S.ExecOf(c.From), c.From) {
+		return
+	}
+	e := p.S.ExecOf(c.From)
+	if n := e.FailedCompensations() - 1; n > 0 {
+		p.Warn(command.Join("the rerun also runs ", state.Plural(n, "other compensation", "other compensations"), ", whose work may still be valid ",
+			"(`pawl execution compensate ", e.ID.String(), " --dry-run` lists them; use its `--run` instead, or first its `--dismiss`)"))
+	}
+}
+
+func startsOver(s *state.State, c *state.Change) bool {
+	return c.Op == state.OpRestart || c.Op == state.OpRerun && (c.From == nil || s.ExecOf(c.From).IsFunctionTask(c.From))
+}
+
 // replayedWithOtherCode omits a drain, which has checked the replay, and the functions that keep no calls or run no code.
 func replayedWithOtherCode(s *state.State, c *state.Change) (list []*state.Execution) {
-	fromStart := c.Op == state.OpRestart || c.Op == state.OpRerun && (c.From == nil || s.ExecOf(c.From).IsFunctionTask(c.From))
 	switch {
-	case build.IsDrain(c), fromStart, c.From != nil && s.IsUndoTask(s.ExecOf(c.From), c.From):
+	case build.IsDrain(c), startsOver(s, c), c.From != nil && s.IsUndoTask(s.ExecOf(c.From), c.From):
 		return nil
 	case c.E.Function != nil && c.NewPlan(s).Version != s.PlanOf(c.E).Version:
 		return []*state.Execution{c.E}

@@ -66,3 +66,9 @@ def test_a_header_finds_the_execution_of_the_cli(address: str) -> None:
     with pawl.Client(address) as client:
         client.apply(ORDER)
     assert start(address, '"order-7"') == call(address, '"order-7"')
+
+
+def test_headers_with_and_without_quotes_are_different_keys(address: str) -> None:
+    with pawl.Client(address) as client:
+        client.apply(ORDER)
+    assert call(address, '"order-7"') != call(address, "order-7"), "both headers have one execution"
