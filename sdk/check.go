@@ -124,6 +124,7 @@ func (w *Worker) check(ctx context.Context, e *apiv1.Execution) (Finding, error)
 	config := w.replayConfig()
 	config.DependsOnRules = w.rulesWarning(h, e.Id)
 	config.DependsOnOrder = w.messageOrderWarning(h, e.Id)
+	config.WaitsForSeveralNames = w.codeOrderWarning(h, past, e.Id)
 	c := h.function.load(past, config, slog.New(slog.DiscardHandler))
 	defer c.unload()
 	m := c.machine
@@ -167,6 +168,7 @@ func (c *Client) history(ctx context.Context, id string) (history, error) {
 		}
 		if from == 0 {
 			h.known, h.rules = page.Journal.GetEntries(), page.Journal.GetRules()
+			h.codeOrder = page.Journal.GetCodeOrder()
 		}
 		h.add(page.Journal.GetCalls())
 		if from = page.Journal.GetNext(); from == 0 {

@@ -50,6 +50,7 @@ type history struct {
 	calls            []*apiv1.RecordedCall
 	known            uint32
 	rules            apiv1.FunctionRules // unspecified until the function has reported
+	codeOrder        bool                // see Journal.CodeOrder
 	requestContext   map[string]string
 	entityState      string // empty unless the execution is a method that has the entity's lock
 }

@@ -417,6 +417,7 @@ func (r *functionRun) receivePage(read *apiv1.ReadReport, page *apiv1.Journal) {
 	}
 	r.reported = max(r.reported, page.GetEntries())
 	r.history.rules = max(r.history.rules, page.GetRules())
+	r.history.codeOrder = page.GetCodeOrder()
 	r.history.add(page.GetCalls())
 	switch {
 	case page.GetNext() != 0:
@@ -438,6 +439,7 @@ func (r *functionRun) load() {
 	config := w.replayConfig()
 	config.Trace, config.DependsOnRules = w.options.replayCheck != nil, w.rulesWarning(r.job.handler, t.ExecutionId)
 	config.DependsOnOrder = w.messageOrderWarning(r.job.handler, t.ExecutionId)
+	config.WaitsForSeveralNames = w.codeOrderWarning(r.job.handler, r.history, t.ExecutionId)
 	if r.earlier == nil {
 		config.Changed = func(ref string) {
 			r.job.handler.log.warn("call has other arguments than its record; using the recorded result", "execution", t.ExecutionId, "call", ref)

@@ -3,6 +3,9 @@ package pawl
 import (
 	"context"
 	"fmt"
+	"slices"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
 // The arguments of MessageOrder.
@@ -17,8 +20,8 @@ const (
 //   - With "code", the wait that the code made first wins. Waits that were open before their messages arrived still end
 //     in arrival order.
 //
-// Without this option, the worker and Check log a warning if the two orders have different winners. MessageOrder
-// panics for any other value.
+// Without this option, the worker and Check log a warning if the two orders have different winners, or if an
+// execution in code order waits for several message names at once. MessageOrder panics for any other value.
 func MessageOrder(order string) FunctionOption {
 	if order != arrivalOrder && order != codeOrder {
 		panic(fmt.Sprintf(`pawl: %s: the argument of MessageOrder is %q; use "arrival" or "code"`, declarationLocation(), order))
@@ -49,4 +52,28 @@ func (w *Worker) messageOrderWarning(h *handler, execution string) func(winner, 
 				"function", h.function.name, "execution", execution, "received", winner, "overtaken", loser)
 		}
 	}
+}
+
+// codeOrderWarning returns the value for replay.Config.WaitsForSeveralNames. It is nil unless the execution follows the
+// code order, and new executions of its function do not.
+func (w *Worker) codeOrderWarning(h *handler, past history, execution string) func(first, second string) {
+	if h.function.messageOrder != "" || h.warnedOfOrder.Load() || !past.followsCodeOrder() {
+		return nil
+	}
+	return func(first, second string) {
+		if !h.warnedOfOrder.Swap(true) {
+			w.client.log.Warn(`function waits for several messages at once; an open execution lets the earlier wait win, but new executions `+
+				`will take the oldest message; add the option MessageOrder("code") to keep the old order, or MessageOrder("arrival") to accept the new one`,
+				"function", h.function.name, "execution", execution, "first", first, "second", second)
+		}
+	}
+}
+
+// followsCodeOrder reports the order of an execution. A server that predates the arrival order sends neither codeOrder
+// nor rules.
+func (h *history) followsCodeOrder() bool {
+	waitsForMessage := func(c *apiv1.RecordedCall) bool {
+		return c.Kind == apiv1.CallKind_CALL_KIND_SIGNAL || c.Kind == apiv1.CallKind_CALL_KIND_REQUEST
+	}
+	return h.codeOrder || h.rules == apiv1.FunctionRules_FUNCTION_RULES_UNSPECIFIED && slices.ContainsFunc(h.calls, waitsForMessage)
 }

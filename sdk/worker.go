@@ -103,7 +103,7 @@ type handler struct {
 	receiver reflect.Type
 	// warnedOfRules is set once rulesWarning has logged its warning for the function.
 	warnedOfRules atomic.Bool
-	// warnedOfOrder is the same for messageOrderWarning.
+	// warnedOfOrder is the same for messageOrderWarning and codeOrderWarning.
 	warnedOfOrder atomic.Bool
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/internal/view"
 )
 
 // orderWorker describes the reports of an SDK.
@@ -133,5 +134,16 @@ func TestDroppedWaitStaysOvertaken(t *testing.T) {
 	f.report(command.AdvanceFunction{Rules: command.Rules04, Drops: []string{"stop"}})
 	if c := f.recorded("stop"); !c.Overtaken || c.Entry != 0 {
 		t.Errorf("got %+v, want an overtaken record without an entry", c)
+	}
+}
+
+func TestReadReportsTheCodeOrderBeforeAnyMessageArrives(t *testing.T) {
+	for worker, want := range map[orderWorker]bool{sdk03Worker: true, sdk04Worker: true, codeOrderWorker: true, arrivalWorker: false} {
+		f := newProtocol2Run(t)
+		before, _ := view.Snapshot(f.a).Calls(view.CallQuery{Exec: f.id})
+		worker.begin(f)
+		if page, _ := view.Snapshot(f.a).Calls(view.CallQuery{Exec: f.id}); before.CodeOrder || page.CodeOrder != want {
+			t.Errorf("%+v: got %t before the first report and %t after it, want false and %t", worker, before.CodeOrder, page.CodeOrder, want)
+		}
 	}
 }

@@ -91,6 +91,78 @@ func TestCheckWarnsOnlyIfTheMessageOrdersHaveDifferentWinners(t *testing.T) {
 	}
 }
 
+const upgradeWarning = "new executions will take the oldest message"
+
+func TestCheckWarnsOfSeveralMessageNamesOnlyInCodeOrder(t *testing.T) {
+	for order, want := range map[string]int{"arrival": 0, "code": 1} {
+		served := orderedApproval(pawl.MessageOrder(order))
+		c := sdktest.Serve(t, sdktest.Only(served))
+		client, log := (&site{Cluster: c, t: t}).dialWithLog()
+		for _, form := range []approvalForm{{}, {Early: true}, {Race: true}, {Race: true, Early: true}} {
+			for _, sent := range []string{"", "stop", "go", "go stop"} {
+				run := sdktest.Begin(c, served, form)
+				sendAndSkip(t, c, run, sent)
+				log.Reset()
+				for _, f := range []*pawl.Function[approvalForm, string]{served, orderedApproval()} {
+					if findings, err := pawl.Check(t.Context(), client, "", f); len(findings) > 0 || err != nil {
+						t.Fatalf("got %v and %v, want no findings", findings, err)
+					}
+				}
+				if strings.Count(log.String(), upgradeWarning) != want {
+					t.Errorf("%s, %+v, %q: got the log %q, want %d warnings", order, form, sent, log, want)
+				}
+				sendAndSkip(t, c, run, "stop end")
+			}
+		}
+	}
+}
+
+func TestOneMessageNameBesideATimerCausesNoWarningInCodeOrder(t *testing.T) {
+	remind := func(c *pawl.Context, _ struct{}) (string, error) {
+		pawl.Select(c, pawl.Receive[string](c, "a"), pawl.After(c, time.Minute))
+		_, _, err := pawl.Race(c,
+			func(c *pawl.Context) (string, error) { return pawl.Receive[string](c, "b").Get() },
+			func(c *pawl.Context) (string, error) { pawl.After(c, time.Minute).Must(); return "", nil })
+		return pawl.Receive[string](c, "end").Must(), err
+	}
+	served := pawl.NewFunction("remind_in_code_order", remind, pawl.MessageOrder("code"))
+	c := sdktest.Serve(t, sdktest.Only(served))
+	client, log := (&site{Cluster: c, t: t}).dialWithLog()
+	for _, sent := range []string{"", "a b"} {
+		sendAndSkip(t, c, sdktest.Begin(c, served, struct{}{}), sent)
+	}
+	findings, err := pawl.Check(t.Context(), client, "", pawl.NewFunction("remind_in_code_order", remind))
+	if len(findings) > 0 || err != nil || strings.Contains(log.String(), "MessageOrder") {
+		t.Errorf("got %v, %v and the log %q, want no findings and no warning", findings, err, log)
+	}
+}
+
+func TestWorkerWarnsOnceWhenItContinuesExecutionsInCodeOrder(t *testing.T) {
+	old := orderedApproval(pawl.MessageOrder("code"))
+	c := sdktest.Serve(t, sdktest.Only(old))
+	client, log := (&site{Cluster: c, t: t}).dialWithLog()
+	runs := []*pawl.Execution[string]{sdktest.Begin(c, old, approvalForm{}), sdktest.Begin(c, old, approvalForm{})}
+	c.Skip(time.Second)
+	w := pawl.NewWorker(client)
+	w.Add(orderedApproval())
+	c.Work(w)
+	for _, run := range runs {
+		for _, name := range []string{"go", "stop", "end"} {
+			if err := pawl.NewSignal[string](name).Send(t.Context(), run, name); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	for _, run := range runs {
+		if winner, err := sdktest.Wait(c, run); winner != "stop" || err != nil {
+			t.Errorf("got %q and %v, want stop", winner, err)
+		}
+	}
+	if strings.Count(log.String(), upgradeWarning) != 1 {
+		t.Errorf("got the log %q, want one warning", log)
+	}
+}
+
 // The kit writes to standard error, so the test runs its own binary.
 func TestKitPrintsTheMessageOrderWarningOfAPassingTest(t *testing.T) {
 	const child = "E2E_MESSAGE_ORDER_CHILD"

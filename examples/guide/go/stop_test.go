@@ -9,6 +9,8 @@ import (
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
 
+var stoppable = pawl.NewFunction("stoppable", payUnlessStopped, pawl.MessageOrder("arrival"))
+
 func payUnlessStopped(c *pawl.Context, _ struct{}) (string, error) {
 	pawl.After(c, time.Hour).Must()
 
@@ -22,8 +24,8 @@ func payUnlessStopped(c *pawl.Context, _ struct{}) (string, error) {
 }
 
 func TestStopWinsUntilTheTimerEnds(t *testing.T) {
-	for _, order := range []string{"arrival", "code"} {
-		approval := pawl.NewFunction("pay_unless_stopped_"+order, payUnlessStopped, pawl.MessageOrder(order))
+	inCodeOrder := pawl.NewFunction("stoppable_in_code_order", payUnlessStopped, pawl.MessageOrder("code"))
+	for order, approval := range map[string]*pawl.Function[struct{}, string]{"arrival": stoppable, "code": inCodeOrder} {
 		cluster := serve(t, sdktest.Only(approval))
 		for _, test := range []struct{ early, late, want string }{
 			{"go stop", "", "stopped"}, {"stop go", "", "stopped"}, {"go", "stop", "stopped"}, {"go", "", "paid"},

@@ -1,6 +1,6 @@
 """The snippet that lets "stop" win over "go"."""
 
-from typing import Literal
+import inspect
 
 import pytest
 
@@ -8,6 +8,7 @@ import pawl
 from pawl.testing import Sandbox
 
 
+@pawl.function(message_order="arrival")
 def pay_unless_stopped() -> str:
     pawl.sleep(3600)
 
@@ -19,9 +20,10 @@ def pay_unless_stopped() -> str:
     return "paid"
 
 
-@pytest.mark.parametrize("order", ["arrival", "code"])
-def test_stop_wins_until_the_timer_ends(order: Literal["arrival", "code"]) -> None:
-    function = pawl.Function(pay_unless_stopped, message_order=order)
+@pytest.mark.parametrize("code_order", [False, True])
+def test_stop_wins_until_the_timer_ends(code_order: bool, caplog: pytest.LogCaptureFixture) -> None:
+    body = inspect.unwrap(pay_unless_stopped)
+    function = pawl.Function(body, message_order="code") if code_order else pay_unless_stopped
     cases = [("go stop", 0, "stopped"), ("stop go", 0, "stopped"), ("go", 3602, "stopped"), ("go", 0, "paid")]
     with Sandbox(function) as sandbox:
         for early, late_stop, expected in cases:
@@ -32,3 +34,4 @@ def test_stop_wins_until_the_timer_ends(order: Literal["arrival", "code"]) -> No
                 sandbox.advance(late_stop)
                 run.signal("stop", None)
             assert run.result() == expected
+    assert "message_order" not in caplog.text

@@ -4,6 +4,8 @@ import { test } from 'node:test'
 import * as pawl from '@pawlhq/sdk'
 import { testKit } from '@pawlhq/sdk/testing'
 
+const approval = pawl.fn('approval', { messageOrder: 'arrival' }, payUnlessStopped)
+
 async function payUnlessStopped(): Promise<string> {
   await pawl.sleep('1h')
 
@@ -14,17 +16,18 @@ async function payUnlessStopped(): Promise<string> {
   return 'paid'
 }
 
-for (const messageOrder of ['arrival', 'code'] as const) {
+const inCodeOrder = pawl.fn('approval_in_code_order', { messageOrder: 'code' }, payUnlessStopped)
+
+for (const [messageOrder, declared] of Object.entries({ arrival: approval, code: inCodeOrder })) {
   test(`stop wins until the timer ends, in ${messageOrder} order`, async (t) => {
-    const approval = pawl.fn(`pay_unless_stopped_${messageOrder}`, { messageOrder }, payUnlessStopped)
-    const kit = await testKit(t, { serve: [approval] })
+    const kit = await testKit(t, { serve: [declared] })
     for (const [early, lateStop, expected] of [
       ['go stop', false, 'stopped'],
       ['stop go', false, 'stopped'],
       ['go', true, 'stopped'],
       ['go', false, 'paid'],
     ] as const) {
-      const run = await approval.start()
+      const run = await declared.start()
       for (const name of early.split(' ')) await run.signal(name, null)
       if (lateStop) {
         await kit.advance('3602s')

@@ -35,6 +35,8 @@ type CallPage struct {
 	Calls   []state.RecordedCall
 	Next    uint32                // the id at which the next page starts; 0 on the last page
 	Rules   command.FunctionRules // unspecified until the function has reported
+	// CodeOrder means that the execution follows the code order of messages.
+	CodeOrder bool
 }
 
 const (
@@ -62,6 +64,7 @@ func (v View) Calls(q CallQuery) (CallPage, *command.Rejection) {
 		return CallPage{}, rej
 	}
 	page, size, scanned := CallPage{Entries: e.Function.Entries, Rules: function.KnownRules(s, e)}, 0, 0
+	page.CodeOrder = !flow.FollowsArrivalOrder(s, e)
 	attempt := store.Peek(s.Tasks.Records, (*state.Task).Result)
 	for id, f := range s.Fragments.From(types.TaskID{Exec: e.ID, Serial: q.From}) {
 		if id.Exec != e.ID {

@@ -16,6 +16,7 @@ const maxContenders = 1000
 // results to reorder, and a replay only follows RecordedCall.DeliverAt. See "Message order" in docs/internals/protocol.md.
 type arrivals struct {
 	orderDifference
+	concurrentWaits
 	inboxWaits map[*Future]uint64 // undelivered signal and request waits, with the number of deliveries before each
 	contenders []*Future          // messages and reordered results that no wait has returned
 	deferred   []*Future          // futures that have ended, but whose waiters resume only in delivery order

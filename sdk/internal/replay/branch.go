@@ -86,6 +86,7 @@ func (m *Machine) spawn(parent *branch, s *scope, body func() (any, error)) *Fut
 // future that ended first, whose result is then final.
 func (m *Machine) Wait(futures ...*Future) int {
 	m.prepareWaits(futures)
+	m.noteWait(futures)
 	for {
 		candidates := futures
 		if m.stopped(m.current) {
@@ -94,6 +95,7 @@ func (m *Machine) Wait(futures ...*Future) int {
 			}
 		}
 		if winner := m.firstReady(candidates); winner != nil {
+			m.compareNames(futures)
 			for _, f := range futures {
 				if f != winner {
 					m.compareOrders(f, true)

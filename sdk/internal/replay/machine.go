@@ -39,6 +39,8 @@ type Config struct {
 	DependsOnRules func(reason string)
 	// DependsOnOrder is called at most once, if the message loser would have won under the code order. It may be nil.
 	DependsOnOrder func(winner, loser string)
+	// WaitsForSeveralNames is called at most once, if the code waits for two messages at once. It may be nil.
+	WaitsForSeveralNames func(first, second string)
 	// Input is the function's input.
 	Input string
 	// Dropped lists the names of calls that were removed from the function.

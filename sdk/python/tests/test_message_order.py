@@ -5,15 +5,17 @@ import functools
 from dataclasses import dataclass
 
 import pytest
+from google.protobuf import text_format
 
 import pawl
 from pawl._replay.sampler import recent_warnings
 from pawl._transport.channel import Channel
-from pawl.api.v1.function_pb2 import ListFeaturesRequest, ListFeaturesResponse
+from pawl.api.v1.function_pb2 import ListCallsRequest, ListCallsResponse, ListFeaturesRequest, ListFeaturesResponse
 from pawl.testing import Sandbox, SandboxError
 
 NAMES = "stop", "go"
 WARNING = 'receives the message "go" before "stop"'
+UPGRADE_WARNING = '"stop" and "go" at once; an open execution lets the earlier wait win, but new executions will take'
 
 
 async def first_message(form: str, early: bool) -> str:
@@ -105,6 +107,79 @@ def test_check_finds_a_losing_wait_that_the_race_has_dropped(caplog):
         sandbox.advance(7200)
         assert pawl.check(pawl.Function(approve), client=sandbox.client) == []
     assert [WARNING in line for line in warnings(caplog)] == [True]
+
+
+@pytest.mark.parametrize("order", ["arrival", "code"])
+def test_check_warns_of_several_names_only_in_code_order(caplog, order):
+    served = approval(order)
+    with Sandbox(served) as sandbox:
+        for form in ("select", "race", "wait"):
+            for early in (False, True):
+                for sent in ((), ("stop",), ("go",), ("go", "stop")):
+                    run = send(sandbox, sandbox.start(served, form, early), *sent)
+                    sandbox.advance(7200)
+                    assert pawl.check(served, client=sandbox.client) == []
+                    assert warnings(caplog) == []
+                    assert pawl.check(approval(None), client=sandbox.client) == []
+                    logged = [line for line in warnings(caplog) if UPGRADE_WARNING in line]
+                    assert len(logged) == (order == "code"), (form, early, sent)
+                    assert all('message_order="arrival"' in line and 'message_order="code"' in line for line in logged)
+                    send(sandbox, run, "stop", "end").result()
+
+
+# ListCalls has returned these journals for an execution of the SDK 0.4.0 that has not received a message.
+OPEN_WAITS = """calls { id: 2 ref: "stop" kind: CALL_KIND_SIGNAL name: "stop" }
+    calls { id: 3 ref: "go" kind: CALL_KIND_SIGNAL name: "go" }"""
+JOURNALS = {"server 0.4.0": OPEN_WAITS, "upgraded": OPEN_WAITS + " rules: FUNCTION_RULES_V0_4 code_order: true"}
+
+
+@pytest.mark.parametrize("server", JOURNALS)
+def test_check_warns_once_of_the_undecided_waits_of_an_older_sdk(caplog, monkeypatch, server):
+    def approve() -> None:
+        pawl.select(pawl.receive("stop"), pawl.receive("go"))
+
+    call = Channel.call
+
+    async def with_recorded_journal(self, request, **options):
+        if isinstance(request, ListCallsRequest):
+            return text_format.Parse(f"journal {{ {JOURNALS[server]} }}", ListCallsResponse())
+        return await call(self, request, **options)
+
+    function = pawl.Function(approve, rules="0.4")
+    with Sandbox(function) as sandbox:
+        for _ in range(2):
+            send(sandbox, sandbox.start(function))
+        monkeypatch.setattr(Channel, "call", with_recorded_journal)
+        assert pawl.check(function, client=sandbox.client) == []
+    assert [UPGRADE_WARNING in line for line in warnings(caplog)] == [True]
+
+
+def test_one_name_beside_a_timer_causes_no_warning_in_code_order(caplog):
+    async def remind() -> None:
+        await pawl.select(pawl.receive("a"), pawl.after(60))
+        await pawl.race(pawl.receive("b"), pawl.after(60))
+        await pawl.race(lambda: pawl.wait_for("c"), pawl.after(60))
+        task = asyncio.create_task(pawl.wait_for("d"))
+        await asyncio.wait([task], timeout=60, return_when=asyncio.FIRST_COMPLETED)
+        task.cancel()
+        await pawl.wait_for("end")
+
+    served = pawl.Function(remind, message_order="code")
+    with Sandbox(served) as sandbox:
+        for sent in ("", "abcd"):
+            send(sandbox, sandbox.start(served), *sent)
+        sandbox.advance(7200)
+        assert pawl.check(pawl.Function(remind), client=sandbox.client) == []
+    assert warnings(caplog) == []
+
+
+def test_a_worker_warns_once_when_it_continues_executions_in_code_order(caplog):
+    old, new = approval("code"), approval(None)
+    with Sandbox(old) as sandbox:
+        runs = [send(sandbox, sandbox.start(old, "select", False), "go", "stop", "end") for _ in range(2)]
+        with pawl.Worker(new, client=sandbox.client):
+            assert [run.result() for run in runs] == ["stop", "stop"]
+    assert [UPGRADE_WARNING in line for line in warnings(caplog)] == [True]
 
 
 def test_the_option_applies_to_the_methods_of_an_entity():

@@ -29,6 +29,7 @@ import type { Logger } from './log.js'
 import { chain, decode, encode } from './payload.js'
 import { remainingEffectsIn } from './entity/remaining-effects.js'
 import { scope } from './replay/branch.js'
+import { ConcurrentWaits, followsCodeOrder } from './replay/concurrent-waits.js'
 import { type CallRecord, isWait } from './replay/journal.js'
 import { type FaultKind, Machine, type MachineConfig } from './replay/machine.js'
 import { entityRef } from './replay/records.js'
@@ -45,6 +46,8 @@ export interface History {
   known: number
   /** The rules under which the execution started, if the server has stored them. */
   rules?: FunctionRules | undefined
+  /** The server has reported that the execution follows the code order of messages. */
+  codeOrder?: boolean | undefined
   context?: RequestContext | undefined
   traceContext?: TraceContext
   /** The seed of new UUIDs and random numbers, in hex. */
@@ -82,7 +85,7 @@ export class Activation extends Machine {
 
   constructor(
     readonly target: Spec,
-    { executionId, input, calls, known, rules, valueSeed, context = {}, traceContext = {} }: History,
+    { executionId, input, calls, known, rules, codeOrder, valueSeed, context = {}, traceContext = {} }: History,
     config: Omit<MachineConfig, 'name' | 'body' | 'dropped' | 'input' | 'strict' | 'rules'>,
     readonly logger: Logger,
   ) {
@@ -92,6 +95,8 @@ export class Activation extends Machine {
     this.executionId = executionId
     this.context = Object.freeze(sortKeys(context))
     this.valueSeed = valueSeed
+    if (!target.messageOrder && followsCodeOrder(calls, codeOrder, rules))
+      this.arrivals.concurrent = new ConcurrentWaits()
     const state = target.entity && calls.find(({ ref }) => ref === entityRef)?.output
     const origin = this.branches.main
     const main = async () => {
@@ -116,9 +121,16 @@ export class Activation extends Machine {
     return `the function ${name} ${this.releaseDifference}; set its option strict or rules`
   }
 
-  /** A warning if the function selects no message order, although the order has decided a race. */
+  /** A warning if the function selects no message order, although the order matters. */
   get orderWarning(): string | undefined {
-    const { difference } = this.arrivals
+    const { difference, concurrent } = this.arrivals
+    if (concurrent?.names) {
+      return (
+        `the function ${this.target.name} waits for the messages "${concurrent.names.join('" and "')}" at once; ` +
+        'an open execution lets the earlier wait win, but new executions will take the oldest message; ' +
+        "set messageOrder: 'code' to keep the old order, or messageOrder: 'arrival' to accept the new one"
+      )
+    }
     if (!difference || this.target.messageOrder) return undefined
     return (
       `the function ${this.target.name} receives the message "${difference.winner}" before "${difference.loser}" ` +

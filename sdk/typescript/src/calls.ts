@@ -256,6 +256,7 @@ export async function race<Bodies extends [() => unknown, ...(() => unknown)[]] 
     .map((body) => checkBody('pawl.race', body))
     .map((body) => run.spawn(body, { alternative: true }))
   const winner = (await run.wait(branches, true)) as number
+  run.arrivals.compareNames(branches)
   for (const branch of branches.toReversed()) branch.cancel()
   for (const branch of branches) await run.wait([branch], true)
   return branches[winner] as Future<Awaited<ReturnType<Bodies[number]>>>

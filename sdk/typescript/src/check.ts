@@ -181,14 +181,15 @@ async function replay(
 async function history({ api }: Client, executionId: string, options: CallOptions): Promise<History> {
   const { execution } = await api.executions.get({ executionId }, options)
   const calls: RecordedCall[] = []
-  let known, rules
+  let known, rules, codeOrder
   let from = 0
   do {
     const { journal } = await api.functions.calls({ executionId, from }, options)
     rules ||= journal?.rules
+    codeOrder ||= journal?.codeOrder
     known ??= journal?.entries ?? 0
     for (const call of journal?.calls ?? []) calls.push(call)
     from = journal?.next ?? 0
   } while (from > 0)
-  return { executionId, input: execution?.input ?? '', context: execution?.context, calls, known, rules }
+  return { executionId, input: execution?.input ?? '', context: execution?.context, calls, known, rules, codeOrder }
 }

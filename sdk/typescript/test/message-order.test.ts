@@ -2,6 +2,9 @@
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'
 import * as pawl from '../dist/esm/index.js'
+import { CallKind, FunctionRules } from '../dist/esm/gen/function_pb.js'
+import { followsCodeOrder } from '../dist/esm/replay/concurrent-waits.js'
+import type { CallRecord } from '../dist/esm/replay/journal.js'
 import { testKit } from '../dist/esm/testing.js'
 import { productionHooks, recorder, work } from './support.js'
 
@@ -72,6 +75,68 @@ test('check warns only if the orders have different winners', async (t) => {
       }
     }
   }
+})
+
+const upgradeWarning = /"stop" and "go" at once.*new executions will take the oldest message.*'code'.*'arrival'/
+
+for (const messageOrder of ['arrival', 'code'] as const) {
+  test(`check warns of several names only in code order: ${messageOrder}`, async (t) => {
+    const served = pawl.fn(`several_${messageOrder}`, { messageOrder }, approve)
+    const checked = pawl.fn(`several_${messageOrder}`, approve)
+    work(t, { serve: [served] })
+    for (const form of forms) {
+      for (const early of [false, true]) {
+        for (const sent of [[], ['stop'], ['go'], ['go', 'stop']]) {
+          const [run, logger] = [await send(await served.start({ form, early }), ...sent), recorder()]
+          assert.deepEqual(await pawl.check({ serve: [served], logger }), [])
+          assert.deepEqual(await pawl.check({ serve: [checked], logger }), [])
+          const warnings = orderWarnings(logger).filter((line) => upgradeWarning.test(line))
+          assert.equal(warnings.length, Number(messageOrder === 'code'), `${form}, early: ${early}, ${sent.join()}`)
+          await (await send(run, 'stop', 'end')).result()
+        }
+      }
+    }
+  })
+}
+
+test('one name beside a timer causes no warning in code order', async (t) => {
+  const remind = async () => {
+    await Promise.race([pawl.waitFor('a'), pawl.sleep('1m')])
+    await Promise.race([pawl.waitFor('b').then(() => true), pawl.sleep('1m')])
+    await pawl.race(
+      () => pawl.waitFor('c'),
+      () => pawl.sleep('1m'),
+    )
+    await pawl.waitFor('end')
+  }
+  const [served, logger] = [pawl.fn('remind', { messageOrder: 'code' }, remind), recorder()]
+  work(t, { serve: [served] })
+  for (const sent of [[], ['a', 'b', 'c']]) await send(await served.start(), ...sent)
+  assert.deepEqual(await pawl.check({ serve: [pawl.fn('remind', remind)], logger }), [])
+  assert.deepEqual(orderWarnings(logger), [])
+})
+
+test('a worker warns once when it continues executions in code order', async (t) => {
+  const [old, logger] = [pawl.fn('continued', { messageOrder: 'code' }, approve), recorder()]
+  const worker = work(t, { serve: [old] })
+  const runs = [await old.start({ form: 'race', early: false }), await old.start({ form: 'race', early: false })]
+  await kit.advance('1s')
+  await worker.stop()
+  work(t, { serve: [pawl.fn('continued', approve)], logger })
+  for (const run of runs) for (const name of ['go', 'stop', 'end']) await run.signal(name, name)
+  await kit.advance('2h')
+  for (const run of runs) assert.equal(await run.result(), 'stop')
+  assert.deepEqual(
+    orderWarnings(logger).map((line) => upgradeWarning.test(line)),
+    [true],
+  )
+})
+
+test('a server that sends recorded waits without rules follows the code order', () => {
+  const calls = [{ id: 2, ref: 'stop', kind: CallKind.SIGNAL, name: 'stop' } as CallRecord]
+  assert.equal(followsCodeOrder(calls, false, FunctionRules.UNSPECIFIED), true)
+  assert.equal(followsCodeOrder(calls, false, FunctionRules.V0_4), false)
+  assert.equal(followsCodeOrder([], false, FunctionRules.UNSPECIFIED), false)
 })
 
 test('a loop around a race loses no message in code order', async (t) => {

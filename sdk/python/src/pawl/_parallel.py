@@ -144,6 +144,9 @@ async def _race(alternatives: tuple[Any, ...]) -> Any:
     branches = [machine.spawn(parent, _body(a), inline=isinstance(a, Future | Target)) for a in alternatives]
     winner = await _join(parent, branches, first=True)
     assert winner is not None
+    machine.arrivals.concurrent.compare(
+        a._promise if isinstance(a, Future) else branch for a, branch in zip(alternatives, branches, strict=True)
+    )
     interrupted = (machine.cancellations and isinstance(winner.error, Canceled)) or parent.must_stop()
     for promise in reversed(branches):
         (stop_loser if interrupted else machine.cancel)(parent, promise)

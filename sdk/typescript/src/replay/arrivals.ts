@@ -1,5 +1,6 @@
 import { CallKind, CallNote_Kind as Note, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
-import { Call, type Path, Slot } from './branch.js'
+import { Branch, Call, type Path, Slot } from './branch.js'
+import type { ConcurrentWaits } from './concurrent-waits.js'
 import { type CallRecord, compareOrder, deliveryEntry, inboxName, type Order, usesInbox } from './journal.js'
 import { LazyMap, LazySet, LazyWeakMap } from './lazy.js'
 import type { Machine } from './machine.js'
@@ -25,6 +26,8 @@ export class Arrivals {
   holding = false
   /** The first message that has won a race only because of the arrival order, and its rival. */
   difference: { winner: string; loser: string } | undefined
+  /** Set if the execution follows the code order, and its function selects no order. */
+  concurrent: ConcurrentWaits | undefined
   /** The message that a wait has returned since the last delivery, and the slots that were deferred before it. */
   private lastTaken: { record: CallRecord; passed: Slot[] } | undefined
   /** The run has waited for a signal or a request. */
@@ -123,9 +126,21 @@ export class Arrivals {
 
   /** Compares the orders for a native race that has settled, including the waits of its pending promises. */
   compareRace(race: NativeRace, contenders: unknown[]): void {
+    this.compareNames(contenders)
     if (!this.lastTaken || this.difference) return
     this.compareOrders(contenders)
     if (race.pending > 0) this.compareOrders([...this.waits.keys()].filter(({ races }) => races.includes(race)))
+  }
+
+  /** Compares the messages that the alternatives of a race wait for, or have read. */
+  compareNames(alternatives: unknown[]): void {
+    this.concurrent?.compare(
+      alternatives.map((item) => {
+        if (item instanceof Promise) return this.settled.get(item)?.record
+        const slot = item instanceof Branch ? ([...item.waits][0]?.slots[0] ?? item) : item
+        return slot instanceof Call ? slot.record : slot instanceof Slot ? slot.lastRead : undefined
+      }),
+    )
   }
 
   /** Reports whether a wait for an ended slot must yield. Otherwise the wait takes the slot. */

@@ -297,6 +297,7 @@ export class Machine {
       const waiter = { branch: currentBranch(), origin, path: this.path, slots, resolve, reject, selects }
       for (const slot of slots) this.signals.prepareWait(slot)
       for (const slot of slots) noteWait(slot)
+      this.arrivals.concurrent?.noteWait(slots)
       const ended = slots.find((slot) => slot.ended > 0 && (selects || !this.arrivals.defers(slot)))
       // Canceled gets a turn of its own, so that the other code of this turn does not become aware of it.
       if (ended && !selects && ended.canceledBy > this.path.awareOf) return this.enqueue(() => this.resume(waiter))

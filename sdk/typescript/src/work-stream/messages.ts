@@ -194,6 +194,7 @@ export interface Page {
   calls: RecordedCall[]
   next: number
   rules?: FunctionRules | undefined
+  codeOrder?: boolean | undefined
   /** Set on the first page that an inline step reads. */
   caller?: InlineCaller | undefined
 }

@@ -394,8 +394,8 @@ export class WorkStream {
     } else if (advance) {
       this.advanced(report, advance)
     } else {
-      const { entries = 0, calls = [], next = 0, caller, rules } = journal ?? {}
-      this.events.push({ type: 'page', handle, page: { entries, calls, next, caller, rules } })
+      const { entries = 0, calls = [], next = 0, caller, rules, codeOrder } = journal ?? {}
+      this.events.push({ type: 'page', handle, page: { entries, calls, next, caller, rules, codeOrder } })
     }
   }
 

@@ -391,7 +391,7 @@ export class FunctionRun {
     this.dispatcher.send({ type: 'read', handle: this.task.handle, from, aboveEntry })
   }
 
-  private receivePage({ entries, calls, next, rules }: Page): void {
+  private receivePage({ entries, calls, next, rules, codeOrder }: Page): void {
     const { reading, code, earlier } = this
     if (!reading) return
     const known = (reading.known ??= entries)
@@ -413,11 +413,11 @@ export class FunctionRun {
     } else if (earlier && (reading.calls.length < earlier.size || known < earlier.journal.known)) {
       this.close(handBack) // The node lags behind this worker's reports. It has them all at the next lease.
     } else {
-      this.load(reading.calls, known, reading.rules)
+      this.load(reading.calls, known, reading.rules, codeOrder)
     }
   }
 
-  private load(calls: CallRecord[], known: number, rules?: FunctionRules): void {
+  private load(calls: CallRecord[], known: number, rules?: FunctionRules, codeOrder?: boolean): void {
     const { catalog, options, warn, now } = this.dispatcher
     const { executionId, input, valueSeed, context } = this.task
     const { earlier } = this
@@ -426,7 +426,7 @@ export class FunctionRun {
     const { checkReplay: trace, observer } = options.hooks
     const { declares, declaresStrict } = catalog
     const config = { declares, declaresStrict, changed: earlier ? undefined : changed, trace, now, wake: this.wake }
-    const history = { executionId, input, calls, known, rules, valueSeed, context, traceContext: this.task }
+    const history = { executionId, input, calls, known, rules, codeOrder, valueSeed, context, traceContext: this.task }
     const code = (this.code = new Activation(this.target, history, { ...config, observer }, options.logger))
     if (!earlier) return
     // Replay up to the point at which the earlier run was unloaded, and compare the two runs.

@@ -2469,7 +2469,9 @@ type Journal struct {
 	// Set on the first page that the lease of an inline step reads.
 	Caller *InlineCaller `protobuf:"bytes,5,opt,name=caller,proto3" json:"caller,omitempty"`
 	// The rules under which the execution started. It is set in reads, once the function has reported.
-	Rules         FunctionRules `protobuf:"varint,6,opt,name=rules,proto3,enum=pawl.api.v1.FunctionRules" json:"rules,omitempty"`
+	Rules FunctionRules `protobuf:"varint,6,opt,name=rules,proto3,enum=pawl.api.v1.FunctionRules" json:"rules,omitempty"`
+	// The execution follows the code order of messages. It is set in reads, and only serves a warning.
+	CodeOrder     bool `protobuf:"varint,7,opt,name=code_order,json=codeOrder,proto3" json:"code_order,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2544,6 +2546,13 @@ func (x *Journal) GetRules() FunctionRules {
 		return x.Rules
 	}
 	return FunctionRules_FUNCTION_RULES_UNSPECIFIED
+}
+
+func (x *Journal) GetCodeOrder() bool {
+	if x != nil {
+		return x.CodeOrder
+	}
+	return false
 }
 
 // InlineCaller describes the function that has called an inline step.
@@ -3706,14 +3715,16 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x06FAILED\x10\x02\x12\r\n" +
 	"\tTIMED_OUT\x10\x03\x12\f\n" +
 	"\bCANCELED\x10\x04\x12\v\n" +
-	"\aDROPPED\x10\x05\"\xe6\x01\n" +
+	"\aDROPPED\x10\x05\"\x85\x02\n" +
 	"\aJournal\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x18\n" +
 	"\aentries\x18\x02 \x01(\rR\aentries\x12/\n" +
 	"\x05calls\x18\x03 \x03(\v2\x19.pawl.api.v1.RecordedCallR\x05calls\x12\x12\n" +
 	"\x04next\x18\x04 \x01(\rR\x04next\x121\n" +
 	"\x06caller\x18\x05 \x01(\v2\x19.pawl.api.v1.InlineCallerR\x06caller\x120\n" +
-	"\x05rules\x18\x06 \x01(\x0e2\x1a.pawl.api.v1.FunctionRulesR\x05rules\"\x89\x01\n" +
+	"\x05rules\x18\x06 \x01(\x0e2\x1a.pawl.api.v1.FunctionRulesR\x05rules\x12\x1d\n" +
+	"\n" +
+	"code_order\x18\a \x01(\bR\tcodeOrder\"\x89\x01\n" +
 	"\fInlineCaller\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x05R\aversion\x12\x14\n" +

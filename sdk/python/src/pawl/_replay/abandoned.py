@@ -112,6 +112,7 @@ class AbandonedWaits:
                 self._drop(machine, old)
 
     def before_wait(self, machine: Machine, awaited: Sequence[Promise]) -> None:
+        machine.arrivals.concurrent.note_wait(awaited)
         for promise in awaited:
             if promise.min_order is not None:
                 self._resumed[promise] = None

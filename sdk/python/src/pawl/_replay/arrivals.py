@@ -11,6 +11,7 @@ from itertools import takewhile
 from operator import attrgetter
 from typing import TYPE_CHECKING
 
+from pawl._replay.concurrent_waits import ConcurrentWaits
 from pawl._replay.records import AGAIN, CANCELLATION, INBOX_WAITS, Call, Promise, Record
 from pawl.api.v1.function_pb2 import CallNote
 
@@ -64,6 +65,7 @@ class Arrivals:
         self._settled_up_to = 0  # its value when all branches last waited, so that a race takes only one message
         self._closing = False
         self.difference: tuple[str, str] | None = None  # a message that has won, and one that would win in code order
+        self.concurrent = ConcurrentWaits()
         self._last_taken: Record | None = None  # the message that a wait has returned since the last delivery
         self._passed: list[Promise] = []  # the promises that were deferred before that message
 

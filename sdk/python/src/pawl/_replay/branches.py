@@ -107,6 +107,10 @@ class Branch:
         """Breaks the reference cycles of a branch that has ended."""
         self.promise.branch, self._context = None, _NO_CONTEXT
 
+    @property
+    def is_waiting(self) -> bool:
+        return bool(self.awaited)
+
     def stop_waiting(self) -> None:
         for promise in self.awaited:
             if self in promise.waiters:

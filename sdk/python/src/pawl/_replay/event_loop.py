@@ -93,6 +93,11 @@ class TaskBranch(Branch):
 
     evict = interrupt
 
+    @property
+    def is_waiting(self) -> bool:
+        """A canceled task keeps its promises until it runs again."""
+        return bool(self.awaited) and self._parked is not None and not self._parked.done()
+
     def throw(self, error: Exception) -> bool:
         """Raises an error in a task that waits for a plain future, as in a queue. Reports whether it did."""
         waiter = getattr(self.task, "_fut_waiter", None)
@@ -358,7 +363,9 @@ def _order_wait() -> None:
             if task in done and (reader := current_branch.get()) is not None:
                 reader.scope.depend_on(task.branch.scope)
                 loop.machine.arrivals.take(promise)
-        for promise in sorted(tasks, key=lambda promise: promise.serial):
+        oldest_first = sorted(tasks, key=lambda promise: promise.serial)
+        loop.machine.arrivals.concurrent.compare(oldest_first)
+        for promise in oldest_first:
             if tasks[promise] not in done:
                 _compare_orders(tasks[promise])
         return done, set(fs) - done

@@ -13,6 +13,7 @@ from pawl._context import NO_CONTEXT, current_context
 from pawl._error_report import error_output, error_reason
 from pawl._errors import BadSignal, CallError, Canceled, PayloadError, Terminal
 from pawl._payload import Signature, encode, explain, shorten
+from pawl._replay.arrivals import Arrivals
 from pawl._replay.branches import Branch, CodeSampler, Stop
 from pawl._replay.defaults import decode_input
 from pawl._replay.entity_state import ENTITY_RECORD, EntityState, split_key
@@ -73,9 +74,17 @@ class Code:
             'declare it with strict=True, rules="0.3" or rules="0.4"'
         )
 
-    def order_warning(self, difference: tuple[str, str] | None) -> str:
-        """Returns a warning if the function selects no message order, although the order has decided a wait."""
-        if difference is None or self.message_order:
+    def order_warning(self, arrivals: Arrivals) -> str:
+        """Returns a warning if the function selects no message order, although the order matters."""
+        if self.message_order:
+            return ""
+        if names := arrivals.concurrent.names:
+            return (
+                f'function {self.name} waits for the messages "{names[0]}" and "{names[1]}" at once; an open execution '
+                "lets the earlier wait win, but new executions will take the oldest message; declare it with "
+                'message_order="code" to keep the old order, or message_order="arrival" to accept the new one'
+            )
+        if (difference := arrivals.difference) is None:
             return ""
         return (
             f'function {self.name} receives the message "{difference[0]}" before "{difference[1]}" because it is '

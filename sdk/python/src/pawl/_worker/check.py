@@ -10,6 +10,7 @@ from pawl._client.client import Client, default_client
 from pawl._context import freeze_context
 from pawl._errors import NotFound
 from pawl._payload import MASKED_VALUE, message_of, to_json
+from pawl._replay.concurrent_waits import follows_code_order
 from pawl._replay.entity_state import ENTITY_RECORD, split_key
 from pawl._replay.foreign_threads import watch_threads
 from pawl._replay.guards import guard_strict_functions
@@ -129,6 +130,7 @@ def _replay(client: Client, code: Code, id: str, known_names: Declares, warnings
     machine, idle, turns = invocation.machine, threading.Event(), -1
     invocation.quiet, machine.on_idle = True, idle.set
     machine.rules = page.rules or machine.rules
+    machine.arrivals.concurrent.enabled = follows_code_order(page, records)
     if machine.run():
         while not idle.wait(BLOCK_SECONDS):
             if turns == (turns := machine.turns):
@@ -139,7 +141,7 @@ def _replay(client: Client, code: Code, id: str, known_names: Declares, warnings
         reason = f"the function fails: {ending.reason}"
     if warning := code.rules_warning(machine.rules_matter or _background_child(machine)):
         warnings.setdefault("rules", warning)
-    if warning := code.order_warning(machine.arrivals.difference):
+    if warning := code.order_warning(machine.arrivals):
         warnings.setdefault("message_order", warning)
     machine.unload()
     masked = [text for text in (execution.input, *(record.output for record in records)) if MASKED_VALUE in text]

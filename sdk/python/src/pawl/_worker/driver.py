@@ -12,6 +12,7 @@ from pawl._error_report import error_output
 from pawl._errors import ClusterError, Failure, LeaseLost, NotFound, from_detail
 from pawl._payload import shorten, size_of
 from pawl._replay import outbox
+from pawl._replay.concurrent_waits import follows_code_order
 from pawl._replay.invocation import BLOCK_SECONDS, BLOCKED, Code, Invocation
 from pawl._replay.machine import Machine
 from pawl._replay.records import CANCELLATION, PROTOCOL, SLEEP, STEP, Call, Closure
@@ -250,8 +251,8 @@ class Driver:
         self._unchecked &= not machine.arrivals.holding  # A replay would not stop at the same point.
         if machine.rules_matter and (warning := self._code.rules_warning(machine.rules_matter)):
             self._work_stream.step_log.warn_once(self._code.name, warning)
-        if machine.arrivals.difference:
-            self._warn_of_order(self._code.order_warning(machine.arrivals.difference))
+        if machine.arrivals.difference or machine.arrivals.concurrent.names:
+            self._warn_of_order(self._code.order_warning(machine.arrivals))
         while machine.warnings:
             warning = f"{self._code.name}: {machine.warnings.pop()}"
             self._work_stream.step_log.warn_once(warning, warning)
@@ -442,9 +443,9 @@ class Driver:
         elif earlier is not None and (len(records) < earlier.size or known < earlier.journal.known):
             self._hand_back()  # The node lags behind this worker's reports, but has them when it grants the next lease.
         else:
-            self._load(records, known)
+            self._load(records, known, follows_code_order(page, records))
 
-    def _load(self, records: list[RecordedCall], known: int) -> None:
+    def _load(self, records: list[RecordedCall], known: int, code_order: bool = False) -> None:
         work_stream, execution = self._work_stream, self.job.attempt.execution_id
         invocation = Invocation(
             self._code,
@@ -459,6 +460,7 @@ class Driver:
         invocation.context, invocation.clock = self.job.attempt.context, work_stream.clock
         machine = self._machine = invocation.machine
         machine.value_seed, machine.rules = self.job.value_seed, self._rules
+        machine.arrivals.concurrent.enabled = code_order
         machine.submit = work_stream.scheduler.submit
         machine.on_idle = functools.partial(work_stream.scheduler.end_turn, self._on_idle)
         if work_stream.options.check_replay:

@@ -437,20 +437,22 @@ class RecordedCall(_message.Message):
     def __init__(self, id: _Optional[int] = ..., ref: _Optional[str] = ..., kind: _Optional[_Union[CallKind, str]] = ..., name: _Optional[str] = ..., digest: _Optional[int] = ..., outcome: _Optional[_Union[RecordedCall.Outcome, str]] = ..., entry: _Optional[int] = ..., output: _Optional[str] = ..., reason: _Optional[str] = ..., compensation: bool = ..., compensated_by: _Optional[str] = ..., changed_arguments: bool = ..., cleanup: bool = ..., request: _Optional[str] = ..., unvalidated: bool = ..., inline: bool = ..., branch: _Optional[_Iterable[_Union[_call_pb2.BranchLevel, _Mapping]]] = ..., strict: bool = ..., key: _Optional[str] = ..., unknown_outcome: bool = ..., retried: bool = ..., after_failure: bool = ..., handler: bool = ..., refused: bool = ..., held: bool = ..., undecided: bool = ..., same_as: _Optional[str] = ..., arrival: _Optional[int] = ..., deliver_at: _Optional[int] = ..., overtaken: bool = ...) -> None: ...
 
 class Journal(_message.Message):
-    __slots__ = ("task_id", "entries", "calls", "next", "caller", "rules")
+    __slots__ = ("task_id", "entries", "calls", "next", "caller", "rules", "code_order")
     TASK_ID_FIELD_NUMBER: _ClassVar[int]
     ENTRIES_FIELD_NUMBER: _ClassVar[int]
     CALLS_FIELD_NUMBER: _ClassVar[int]
     NEXT_FIELD_NUMBER: _ClassVar[int]
     CALLER_FIELD_NUMBER: _ClassVar[int]
     RULES_FIELD_NUMBER: _ClassVar[int]
+    CODE_ORDER_FIELD_NUMBER: _ClassVar[int]
     task_id: str
     entries: int
     calls: _containers.RepeatedCompositeFieldContainer[RecordedCall]
     next: int
     caller: InlineCaller
     rules: FunctionRules
-    def __init__(self, task_id: _Optional[str] = ..., entries: _Optional[int] = ..., calls: _Optional[_Iterable[_Union[RecordedCall, _Mapping]]] = ..., next: _Optional[int] = ..., caller: _Optional[_Union[InlineCaller, _Mapping]] = ..., rules: _Optional[_Union[FunctionRules, str]] = ...) -> None: ...
+    code_order: bool
+    def __init__(self, task_id: _Optional[str] = ..., entries: _Optional[int] = ..., calls: _Optional[_Iterable[_Union[RecordedCall, _Mapping]]] = ..., next: _Optional[int] = ..., caller: _Optional[_Union[InlineCaller, _Mapping]] = ..., rules: _Optional[_Union[FunctionRules, str]] = ..., code_order: bool = ...) -> None: ...
 
 class InlineCaller(_message.Message):
     __slots__ = ("name", "version", "input", "value_seed", "loaded")
