@@ -1,7 +1,7 @@
 // Package clockscan finds reads of the system clock in the source of durable functions, because Go cannot intercept
 // them at run time. pawl.Check and package sdktest use it. A worker does not, so the linker omits the parser.
 //
-// The scan follows calls within the function's package, without type checking. It reports nothing if the source is
+// The scan follows calls within the function's module, without type checking. It reports nothing if the source is
 // missing, and skips a call whose target it cannot determine.
 package clockscan
 
@@ -9,7 +9,9 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"iter"
 	"os"
+	"path"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -21,6 +23,12 @@ const Advice = "a replay gets another time; use pawl.Now, or read the clock in a
 // maxReads limits the reads that one call of Scan returns.
 const maxReads = 100
 
+// maxDirectories limits the directories that one call of Scan parses, so that a large module does not delay its tests.
+const maxDirectories = 200
+
+// sdkPath is the import path of the SDK. The scan does not enter it, even from a function in the same module.
+const sdkPath = "github.com/pawlhq/pawl/sdk"
+
 // Function identifies the body of a durable function or of an entity's method.
 type Function struct {
 	Name string
@@ -30,7 +38,7 @@ type Function struct {
 	Location string
 }
 
-// Read is a line of function code that uses time.Now, time.Since or time.Until.
+// Read is a line of function code that uses time.Now, time.Since or time.Until, except as an argument of a logging call.
 type Read struct {
 	// Function is the name of the first function that reaches the line.
 	Function string
@@ -41,9 +49,9 @@ type Read struct {
 // Scan returns each line once, and at most 100 lines. It is safe for concurrent use.
 func Scan(functions []Function) []Read {
 	var reads []Read
-	packages, seen := map[string]*sourcePackage{}, map[string]bool{}
+	p, seen := newProgram(), map[string]bool{}
 	for _, f := range functions {
-		p, body := findBody(packages, f)
+		body := p.findBody(f)
 		if body == nil {
 			continue
 		}
@@ -56,109 +64,141 @@ func Scan(functions []Function) []Read {
 	return reads
 }
 
-// findBody returns an *ast.FuncDecl, an *ast.FuncLit or nil. packages caches the package of each file.
-func findBody(packages map[string]*sourcePackage, f Function) (*sourcePackage, ast.Node) {
-	compiled := runtime.FuncForPC(f.Entry)
-	if compiled == nil {
-		return nil, nil
-	}
-	file, line := compiled.FileLine(f.Entry)
-	symbol, isMethodValue := strings.CutSuffix(compiled.Name(), "-fm")
-	if isMethodValue { // The compiler generates a wrapper that has no source.
-		file = f.Location[:max(strings.LastIndex(f.Location, ":"), 0)]
-	}
-	file = localPath(file)
-	if _, ok := packages[file]; !ok {
-		loadPackage(packages, file)
-	}
-	p := packages[file]
-	if p == nil {
-		return nil, nil
-	}
-	if !isMethodValue {
-		return p, p.bodyAt(file, line)
-	}
-	symbol = strings.NewReplacer("(*", "", ")", "", "[...]", "").Replace(symbol[strings.LastIndex(symbol, "/")+1:])
-	if name, ok := strings.CutPrefix(symbol, p.name+"."); ok && len(p.functions[name]) == 1 {
-		return p, p.functions[name][0]
-	}
-	return nil, nil
-}
-
-// localPath undoes -trimpath for a file of the module that contains the working directory.
-func localPath(file string) string {
-	directory, err := os.Getwd()
-	if err != nil || filepath.IsAbs(file) {
-		return filepath.Clean(file)
-	}
-	for ; ; directory = filepath.Dir(directory) {
-		manifest, _ := os.ReadFile(filepath.Join(directory, "go.mod")) // Most directories have none.
-		for line := range strings.Lines(string(manifest)) {
-			if words := strings.Fields(line); len(words) >= 2 && words[0] == "module" {
-				if rest, ok := strings.CutPrefix(file, strings.Trim(words[1], `"`)+"/"); ok {
-					return filepath.Join(directory, rest)
-				}
-			}
-		}
-		if directory == filepath.Dir(directory) {
-			return filepath.Clean(file)
-		}
-	}
-}
-
-// sourcePackage indexes the declarations of one package.
-type sourcePackage struct {
-	name      string
+// program indexes the declarations of the packages that the scan has reached.
+//
+// A declaration has the key PACKAGE.NAME, or PACKAGE.TYPE.NAME for a method. PACKAGE is DIRECTORY:NAME for a parsed
+// package, and the import path for any other.
+type program struct {
 	positions *token.FileSet
-	files     map[string]*ast.File
-	// functions has the keys NAME and TYPE.NAME. With build constraints, a name can have several declarations.
+	parsed    map[string]bool // by directory
+	files     map[string]*sourceFile
+	// With build constraints, a function can have several declarations.
 	functions map[string][]*ast.FuncDecl
 	variables map[string]*variable
 	types     map[string]ast.Expr
 }
 
+type sourceFile struct {
+	*ast.File
+	packageKey string
+	module     module
+}
+
+// module is the import path and the root directory of a Go module. Both are empty if there is no go.mod.
+type module struct{ path, root string }
+
 // variable is the declared type and the initial value of a variable. Either may be nil.
 type variable struct{ typ, value ast.Expr }
 
-// loadPackage parses the package of a file, and adds it to packages for each of its files.
-func loadPackage(packages map[string]*sourcePackage, file string) {
-	packages[file] = nil
-	positions := token.NewFileSet()
-	clause, err := parser.ParseFile(positions, file, nil, parser.PackageClauseOnly)
-	if err != nil {
-		return
-	}
-	p := &sourcePackage{
-		name: clause.Name.Name, positions: positions, files: map[string]*ast.File{},
+func newProgram() *program {
+	return &program{
+		positions: token.NewFileSet(), parsed: map[string]bool{}, files: map[string]*sourceFile{},
 		functions: map[string][]*ast.FuncDecl{}, variables: map[string]*variable{}, types: map[string]ast.Expr{},
 	}
-	entries, _ := os.ReadDir(filepath.Dir(file)) // After an error, the package has no files.
+}
+
+// findBody returns an *ast.FuncDecl, an *ast.FuncLit or nil.
+func (p *program) findBody(f Function) ast.Node {
+	compiled := runtime.FuncForPC(f.Entry)
+	if compiled == nil {
+		return nil
+	}
+	filename, line := compiled.FileLine(f.Entry)
+	symbol, isMethodValue := strings.CutSuffix(compiled.Name(), "-fm")
+	if isMethodValue { // The compiler generates a wrapper that has no source.
+		filename = f.Location[:max(strings.LastIndex(f.Location, ":"), 0)]
+	}
+	filename = localPath(filename)
+	p.parse(filepath.Dir(filename))
+	file := p.files[filename]
+	if file == nil {
+		return nil
+	}
+	if !isMethodValue {
+		return p.bodyAt(file.File, line)
+	}
+	symbol = strings.NewReplacer("(*", "", ")", "", "[...]", "").Replace(symbol[strings.LastIndex(symbol, "/")+1:])
+	if name, ok := strings.CutPrefix(symbol, file.Name.Name+"."); ok {
+		return p.function(file.packageKey+"."+name, nil)
+	}
+	return nil
+}
+
+// localPath undoes -trimpath for a file of a module that contains the working directory.
+func localPath(file string) string {
+	directory, err := os.Getwd()
+	if err != nil || filepath.IsAbs(file) {
+		return filepath.Clean(file)
+	}
+	for m := range enclosingModules(directory) {
+		if local, ok := m.locate(file); ok {
+			return local
+		}
+	}
+	return filepath.Clean(file)
+}
+
+// enclosingModules yields the modules that contain a directory, starting with the innermost.
+func enclosingModules(directory string) iter.Seq[module] {
+	return func(yield func(module) bool) {
+		for root := directory; ; root = filepath.Dir(root) {
+			manifest, _ := os.ReadFile(filepath.Join(root, "go.mod")) // Most directories have none.
+			for line := range strings.Lines(string(manifest)) {
+				words := strings.Fields(line)
+				if len(words) >= 2 && words[0] == "module" && !yield(module{path: strings.Trim(words[1], `"`), root: root}) {
+					return
+				}
+			}
+			if root == filepath.Dir(root) {
+				return
+			}
+		}
+	}
+}
+
+// locate converts an import path to a local path. It returns false if the import path is outside the module.
+func (m module) locate(importPath string) (string, bool) {
+	rest, ok := strings.CutPrefix(importPath+"/", m.path+"/")
+	return filepath.Join(m.root, rest), ok
+}
+
+// parse indexes the Go files of a directory, unless it has done so before.
+func (p *program) parse(directory string) {
+	if p.parsed[directory] || len(p.parsed) >= maxDirectories {
+		return
+	}
+	p.parsed[directory] = true
+	var innermost module
+	for innermost = range enclosingModules(directory) {
+		break
+	}
+	entries, _ := os.ReadDir(directory) // After an error, the package has no files.
 	for _, entry := range entries {
-		path := filepath.Join(filepath.Dir(file), entry.Name())
-		if !strings.HasSuffix(path, ".go") {
+		filename := filepath.Join(directory, entry.Name())
+		if !strings.HasSuffix(filename, ".go") {
 			continue
 		}
-		if parsed, err := parser.ParseFile(positions, path, nil, parser.SkipObjectResolution); err == nil && parsed.Name.Name == p.name {
-			packages[path], p.files[path] = p, parsed
+		if parsed, err := parser.ParseFile(p.positions, filename, nil, parser.SkipObjectResolution); err == nil {
+			p.files[filename] = &sourceFile{File: parsed, packageKey: directory + ":" + parsed.Name.Name, module: innermost}
 			p.index(parsed)
 		}
 	}
 }
 
-func (p *sourcePackage) index(file *ast.File) {
+func (p *program) index(file *ast.File) {
 	ast.Inspect(file, func(node ast.Node) bool {
 		switch node := node.(type) {
 		case *ast.FuncDecl:
-			name := node.Name.Name
+			key := p.keyOf(node.Name)
 			if node.Recv != nil && len(node.Recv.List) == 1 {
-				name = typeName(node.Recv.List[0].Type) + "." + name
+				key = p.keyOf(node.Recv.List[0].Type) + "." + node.Name.Name
 			}
-			p.functions[name] = append(p.functions[name], node)
+			p.functions[key] = append(p.functions[key], node)
 		case *ast.TypeSpec:
-			p.types[node.Name.Name] = node.Type
+			p.types[p.keyOf(node.Name)] = node.Type
 		case *ast.ValueSpec:
 			for i, name := range node.Names {
-				p.variables[name.Name] = &variable{typ: node.Type, value: valueAt(node.Values, i, len(node.Names))}
+				p.variables[p.keyOf(name)] = &variable{typ: node.Type, value: valueAt(node.Values, i, len(node.Names))}
 			}
 		case *ast.File, *ast.GenDecl:
 			return true
@@ -168,9 +208,9 @@ func (p *sourcePackage) index(file *ast.File) {
 }
 
 // bodyAt returns the function with a *pawl.Context that starts last at or before the line, and contains it.
-func (p *sourcePackage) bodyAt(file string, line int) (body ast.Node) {
+func (p *program) bodyAt(file *ast.File, line int) (body ast.Node) {
 	bodyLine := 0
-	ast.Inspect(p.files[file], func(node ast.Node) bool {
+	ast.Inspect(file, func(node ast.Node) bool {
 		if node == nil || p.positions.Position(node.End()).Line < line {
 			return false
 		}
@@ -184,18 +224,30 @@ func (p *sourcePackage) bodyAt(file string, line int) (body ast.Node) {
 
 // importedAs returns the path of the package that has a name in the file of a node, or "". The name "." matches only
 // a dot import of package time.
-func (p *sourcePackage) importedAs(node ast.Node, name string) string {
-	for _, spec := range p.files[p.positions.File(node.Pos()).Name()].Imports {
-		path := strings.Trim(spec.Path.Value, "\"`")
-		local := path[strings.LastIndex(path, "/")+1:]
+func (p *program) importedAs(node ast.Node, name string) string {
+	for _, spec := range p.fileOf(node).Imports {
+		importPath := strings.Trim(spec.Path.Value, "\"`")
+		local := path.Base(importPath)
 		if spec.Name != nil {
 			local = spec.Name.Name
 		}
-		if local == name && (name != "." || path == "time") {
-			return path
+		if local == name && (name != "." || importPath == "time") {
+			return importPath
 		}
 	}
 	return ""
+}
+
+func (p *program) fileOf(node ast.Node) *sourceFile {
+	return p.files[p.positions.File(node.Pos()).Name()]
+}
+
+// function returns the only declaration that has a key, or else the fallback.
+func (p *program) function(key string, fallback ast.Node) ast.Node {
+	if declarations := p.functions[key]; len(declarations) == 1 {
+		return declarations[0]
+	}
+	return fallback
 }
 
 // valueAt returns the value of the i-th of n variables. For a call with several results, it knows only the first.
@@ -206,15 +258,31 @@ func valueAt(values []ast.Expr, i, n int) ast.Expr {
 	return nil
 }
 
-// typeName returns the name of a type of this package, without its pointer and its type arguments, or "".
-func typeName(typ ast.Expr) string {
-	switch typ := withoutTypeArguments(typ).(type) {
+// keyOf returns the key of a top-level name, without its pointer and its type arguments, or "". If the name belongs to
+// another package of the module, keyOf parses that package.
+func (p *program) keyOf(e ast.Expr) string {
+	switch e := withoutTypeArguments(e).(type) {
 	case *ast.StarExpr:
-		return typeName(typ.X)
+		return p.keyOf(e.X)
 	case *ast.Ident:
-		return typ.Name
+		return p.fileOf(e).packageKey + "." + e.Name
+	case *ast.SelectorExpr:
+		if name, ok := e.X.(*ast.Ident); ok {
+			return p.importPackage(p.fileOf(e).module, p.importedAs(e, name.Name)) + "." + e.Sel.Name
+		}
 	}
 	return ""
+}
+
+// importPackage parses a package if it belongs to the module, and returns its key. It assumes that a package has the
+// name of its directory.
+func (p *program) importPackage(m module, importPath string) string {
+	directory, ok := m.locate(importPath)
+	if !ok || importPath == "" || strings.HasPrefix(importPath+"/", sdkPath+"/") {
+		return importPath
+	}
+	p.parse(directory)
+	return directory + ":" + path.Base(importPath)
 }
 
 func withoutTypeArguments(e ast.Expr) ast.Expr {

@@ -12,9 +12,10 @@ const maxDepth = 10
 
 // walker visits the code that one function runs.
 type walker struct {
-	*sourcePackage
+	*program
 	visited map[ast.Node]bool
 	locals  map[ast.Decl][]local
+	logged  map[*ast.CallExpr]bool // the calls whose results are only logged
 	reads   []string
 }
 
@@ -26,8 +27,8 @@ type local struct {
 }
 
 // clockReads returns the locations at which a function and its helpers read the clock.
-func (p *sourcePackage) clockReads(body ast.Node) []string {
-	w := &walker{sourcePackage: p, visited: map[ast.Node]bool{}, locals: map[ast.Decl][]local{}}
+func (p *program) clockReads(body ast.Node) []string {
+	w := &walker{program: p, visited: map[ast.Node]bool{}, locals: map[ast.Decl][]local{}, logged: map[*ast.CallExpr]bool{}}
 	w.visit(body)
 	return w.reads
 }
@@ -49,7 +50,10 @@ func (w *walker) visit(function ast.Node) {
 
 func (w *walker) visitCall(call *ast.CallExpr) {
 	callee := w.resolve(call.Fun, maxDepth)
-	if w.isClock(callee) {
+	if w.isLogging(callee) {
+		w.markLogged(call.Args...)
+	}
+	if w.isClock(callee) && !w.logged[call] {
 		position := w.positions.Position(call.Pos())
 		w.reads = append(w.reads, fmt.Sprintf("%s:%d", position.Filename, position.Line))
 	}
@@ -93,7 +97,7 @@ func (w *walker) packageOf(node ast.Node) string {
 	return ""
 }
 
-// resolve follows variables to their initial values, and names to the functions and methods of the package.
+// resolve follows variables to their initial values, and names to the functions and methods of the module.
 // It returns nil if the value is unknown.
 func (w *walker) resolve(e ast.Expr, depth int) ast.Node {
 	if e == nil || depth == 0 {
@@ -104,48 +108,44 @@ func (w *walker) resolve(e ast.Expr, depth int) ast.Node {
 		if v := w.lookUp(e); v != nil {
 			return w.resolve(v.value, depth-1)
 		}
-		return w.function(e.Name, e)
+		return w.function(w.keyOf(e), e)
 	case *ast.SelectorExpr:
-		return w.function(w.typeOf(e.X, depth-1)+"."+e.Sel.Name, e)
+		if w.packageOf(e) == "" {
+			return w.function(w.typeOf(e.X, depth-1)+"."+e.Sel.Name, e)
+		}
+		if v := w.variables[w.keyOf(e)]; v != nil {
+			return w.resolve(v.value, depth-1)
+		}
+		return w.function(w.keyOf(e), e)
 	default:
 		return e
 	}
 }
 
-// function returns the only declaration of a name, or else the fallback.
-func (w *walker) function(name string, fallback ast.Node) ast.Node {
-	if declarations := w.functions[name]; len(declarations) == 1 {
-		return declarations[0]
-	}
-	return fallback
-}
-
-// typeOf returns the name of an expression's type if that is declared in the package and is evident. Otherwise the
-// result matches no declaration.
+// typeOf returns the key of an expression's type if the type is evident. Otherwise the result matches no declaration.
 func (w *walker) typeOf(e ast.Expr, depth int) string {
 	if depth <= 0 {
 		return ""
 	}
 	switch e := ast.Unparen(e).(type) {
 	case *ast.Ident:
-		if v := w.lookUp(e); v != nil && v.typ != nil {
-			return typeName(v.typ)
-		} else if v != nil {
-			return w.typeOf(v.value, depth-1)
-		}
+		return w.typeOfVariable(w.lookUp(e), depth)
 	case *ast.UnaryExpr:
 		return w.typeOf(e.X, depth-1)
 	case *ast.CompositeLit:
-		return typeName(e.Type)
+		return w.keyOf(e.Type)
 	case *ast.CallExpr:
 		if f, ok := w.resolve(e.Fun, depth-1).(*ast.FuncDecl); ok && f.Type.Results.NumFields() > 0 {
-			return typeName(f.Type.Results.List[0].Type)
+			return w.keyOf(f.Type.Results.List[0].Type)
 		}
 	case *ast.SelectorExpr:
+		if w.packageOf(e) != "" {
+			return w.typeOfVariable(w.variables[w.keyOf(e)], depth)
+		}
 		if owner, ok := w.types[w.typeOf(e.X, depth-1)].(*ast.StructType); ok {
 			for _, field := range owner.Fields.List {
 				if slices.ContainsFunc(field.Names, func(name *ast.Ident) bool { return name.Name == e.Sel.Name }) {
-					return typeName(field.Type)
+					return w.keyOf(field.Type)
 				}
 			}
 		}
@@ -153,9 +153,19 @@ func (w *walker) typeOf(e ast.Expr, depth int) string {
 	return ""
 }
 
+func (w *walker) typeOfVariable(v *variable, depth int) string {
+	if v == nil {
+		return ""
+	}
+	if v.typ != nil {
+		return w.keyOf(v.typ)
+	}
+	return w.typeOf(v.value, depth-1)
+}
+
 // lookUp returns the variable that a name refers to, or nil.
 func (w *walker) lookUp(name *ast.Ident) *variable {
-	for _, declaration := range w.files[w.positions.File(name.Pos()).Name()].Decls {
+	for _, declaration := range w.fileOf(name).Decls {
 		if name.Pos() < declaration.Pos() || name.Pos() >= declaration.End() {
 			continue
 		}
@@ -168,7 +178,7 @@ func (w *walker) lookUp(name *ast.Ident) *variable {
 			}
 		}
 	}
-	return w.variables[name.Name]
+	return w.variables[w.keyOf(name)]
 }
 
 // localsOf returns the parameters and local variables in a top-level declaration, in the order of the source.
