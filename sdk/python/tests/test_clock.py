@@ -30,6 +30,11 @@ READS = [
     lambda: dates.datetime.today(),
     lambda: date.today(),
     lambda: Stamp(),
+    lambda: time.strftime("%Y"),
+    lambda: time.localtime(),
+    lambda: time.strftime("%Y", time.gmtime()),
+    lambda: time.ctime(),
+    lambda: time.asctime(),
 ]
 
 
@@ -105,6 +110,10 @@ def test_steps_libraries_and_conversions_are_not_reported(caplog):
         with tracer.start_as_current_span("span"):
             logger.error("%s", pawl.now())
         datetime.fromtimestamp(inline(lambda: time.time()), UTC).time()
+        time.strftime("%Y", time.gmtime(0))
+        time.strftime(*("%Y", time.localtime(*[0])))
+        time.asctime(time.localtime(len(time.ctime(0))))
+        pawl.now().strftime(pawl.now().ctime())
         uuid.uuid5(uuid.NAMESPACE_DNS, str(issue()))
         READS[0]()
 

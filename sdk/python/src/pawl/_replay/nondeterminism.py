@@ -4,6 +4,7 @@ guards.py and sampler.py detect the calls. docs/internals/sdk-checks.md describe
 """
 
 import datetime
+import dis
 import enum
 import os
 import random
@@ -33,6 +34,8 @@ SOCKET_METHODS = ("connect", "connect_ex", "send", "sendall")
 GENERATOR_METHODS = ("random", "getrandbits")
 DATE_METHODS = ("now", "utcnow", "today")
 TIME_FUNCTIONS = ("time", "time_ns", "monotonic", "monotonic_ns", "perf_counter", "perf_counter_ns")
+# These functions read the clock if the caller omits the time, which leaves this number of arguments.
+TIME_CONVERSIONS = {"localtime": 0, "gmtime": 0, "ctime": 0, "asctime": 0, "strftime": 1}
 SOURCE_NAMES = frozenset((*SOCKET_METHODS, *GENERATOR_METHODS, *DATE_METHODS, *TIME_FUNCTIONS, "urandom"))
 
 # Most functions of the random module are methods of this generator.
@@ -79,6 +82,18 @@ def source_of(function: object) -> Source | None:
     if name == "urandom" and function.__module__ == os.name:
         return Source.RANDOM
     return Source.NETWORK if name in SOCKET_METHODS and isinstance(receiver, _SOCKET) else None
+
+
+def omits_time(function: object, caller: FrameType) -> bool:
+    """Reports whether a frame is about to call one of TIME_CONVERSIONS without a time.
+
+    A profile function does not receive the arguments of a built-in function, so their number comes from the bytecode.
+    A call that unpacks its arguments has another opcode, and is not reported.
+    """
+    if type(function) is not BuiltinFunctionType or function.__self__ is not time:
+        return False
+    opcode, count = caller.f_code.co_code[caller.f_lasti : caller.f_lasti + 2]
+    return dis.opname[opcode] == "CALL" and count == TIME_CONVERSIONS[function.__name__]
 
 
 def find_use(source: Source, caller: FrameType) -> Use | None:

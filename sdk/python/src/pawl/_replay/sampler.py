@@ -18,7 +18,17 @@ from typing import Any
 from pawl._replay.branches import current_branch
 from pawl._replay.invocation import Code
 from pawl._replay.machine import Machine
-from pawl._replay.nondeterminism import DATE_METHODS, SOURCE_NAMES, TIME_FUNCTIONS, Source, Use, find_use, source_of
+from pawl._replay.nondeterminism import (
+    DATE_METHODS,
+    SOURCE_NAMES,
+    TIME_CONVERSIONS,
+    TIME_FUNCTIONS,
+    Source,
+    Use,
+    find_use,
+    omits_time,
+    source_of,
+)
 from pawl._threads import log
 
 # An event is a call or a return. A worker spends about 10 ms on each function in each period.
@@ -94,8 +104,11 @@ class Sampler:
         if self._remaining < 0:
             sys.setprofile(None)
         elif event == "c_call":
-            if getattr(function, "__name__", "") in SOURCE_NAMES and (source := source_of(function)) is not None:
+            name = getattr(function, "__name__", "")
+            if name in SOURCE_NAMES and (source := source_of(function)) is not None:
                 self._report(source, frame)
+            elif name in TIME_CONVERSIONS and omits_time(function, frame):
+                self._report(Source.CLOCK, frame)
         elif event == "call" and frame.f_code.co_name in _PYTHON_SOURCES:
             module, source = _PYTHON_SOURCES[frame.f_code.co_name]
             if frame.f_globals.get("__name__") == module and frame.f_back is not None:
