@@ -33,15 +33,16 @@ type job struct {
 	checkpointed    bool // the handler has changed its checkpoint; set when it returns
 
 	// Guarded by the mutex of the lane.
-	received  time.Time     // when a dispatched task arrived
-	extending bool          // a renewal is unanswered
-	due       time.Time     // of the next renewal
-	run       *functionRun  // set when a function has started
-	dropped   bool          // its function no longer waits for the result
-	revoked   bool          // an orphaned step whose lease has ended, so it cannot report
-	confirmed chan struct{} // set while the start waits for a renewal; see confirmLeaseLocked
-	late      bool          // its lease may have expired before the lane received it
-	orphaned  bool          // a local step whose function has been released
+	received   time.Time     // when a dispatched task arrived
+	extending  bool          // a renewal is unanswered
+	due        time.Time     // of the next renewal
+	run        *functionRun  // set when a function has started
+	dropped    bool          // its function no longer waits for the result
+	revoked    bool          // an orphaned step whose lease has ended, so it cannot report
+	confirmed  chan struct{} // set while the start waits for a renewal; see confirmLeaseLocked
+	late       bool          // its lease may have expired before the lane received it
+	waitedLong bool          // it may have timed out in the backlog
+	orphaned   bool          // a local step whose function has been released
 }
 
 // renewal is how often the lease is renewed; 0: it needs none.

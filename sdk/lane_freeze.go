@@ -54,10 +54,10 @@ func (l *lane) watch() (stop func()) {
 	}
 }
 
-// confirmLeaseLocked renews the lease of j if it may have expired during a freeze or in transit. It returns a channel
-// that is closed if the lease is still valid, or nil if j can start at once.
+// confirmLeaseLocked renews the lease of j if it may have expired during a freeze, in transit or in the backlog. It returns
+// a channel that is closed if the lease is still valid, or nil if j can start at once.
 func (l *lane) confirmLeaseLocked(j *job) <-chan struct{} {
-	if j.renewal() == 0 || !j.late && !l.freeze.check(time.Now()) {
+	if !j.waitedLong && (j.renewal() == 0 || !j.late && !l.freeze.check(time.Now())) {
 		return nil
 	}
 	j.confirmed = make(chan struct{})

@@ -3,6 +3,7 @@ package pawl
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -15,6 +16,9 @@ const renewalSlack = 8
 
 // maxBacklogTime is how long a task may wait for a slot. The steps in the slots may never end, and another worker may be idle.
 const maxBacklogTime = 3 * time.Second
+
+// lateStart is the wait after which a task may have reached a timeout that only the cluster knows. No timeout is below one second.
+const lateStart = 750 * time.Millisecond
 
 // begin runs a task that has arrived, or returns it. Local steps may have taken the slot for which the
 // node had credit; the task then waits in the backlog.
@@ -40,13 +44,30 @@ func (l *lane) begin(t *apiv1.LeasedTask) {
 
 // returnBacklogLocked returns the tasks that have waited too long for a slot. They have not begun, so they use no attempt.
 func (l *lane) returnBacklogLocked(now time.Time) {
-	for len(l.backlog) > 0 && now.Sub(l.backlog[0].received) >= maxBacklogTime {
-		j := l.backlog[0]
-		l.backlog[0], l.backlog = nil, l.backlog[1:]
+	l.backlog = slices.DeleteFunc(l.backlog, func(j *job) bool {
+		if now.Sub(j.received) < j.handler.backlogTime() {
+			return false
+		}
 		delete(l.jobs, j)
 		j.cancel(nil)
 		l.returnLocked(j)
+		return true
+	})
+}
+
+// backlogTime returns how long a task of h may wait for a slot: at most a third of the shortest declared timeout.
+func (h *handler) backlogTime() time.Duration {
+	limit := maxBacklogTime
+	if h.step == nil {
+		return limit
 	}
+	d := h.step.defaults
+	for _, seconds := range [...]int64{int64(d.GetTimeoutSeconds()), int64(d.GetTotalTimeoutSeconds()), int64(d.GetProgressTimeoutSeconds())} {
+		if seconds > 0 {
+			limit = min(limit, time.Duration(seconds)*time.Second/3)
+		}
+	}
+	return limit
 }
 
 func (l *lane) returnLocked(j *job) {
@@ -139,6 +160,7 @@ func (l *lane) releaseLocked(slots int) {
 		j := l.backlog[0]
 		l.backlog[0], l.backlog = nil, l.backlog[1:]
 		l.busy++
+		j.waitedLong = time.Since(j.received) >= lateStart
 		l.startLocked(j)
 	}
 	l.wakeSenderLocked()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"runtime"
 	"slices"
 	"testing"
@@ -118,5 +119,50 @@ func TestTaskThatGetsNoSlotReturnsAndNeverStarts(t *testing.T) {
 		if err := b.end(); err != nil || len(started) != 1 {
 			t.Errorf("got %d started tasks and the error %v, want 1 and none", len(started), err)
 		}
+	})
+}
+
+// fullLane returns a lane without a free slot, whose backlog has a task for each handler.
+func fullLane(handlers ...*handler) *lane {
+	l := newLane(NewWorker(&Client{log: slog.Default()}), 1)
+	l.busy = 1
+	for _, h := range handlers {
+		l.add(h, "")
+		l.begin(&apiv1.LeasedTask{TaskId: h.name, Type: h.name})
+	}
+	return l
+}
+
+func TestStepWithAShortTimeoutReturnsBeforeItTimesOut(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		options := &stepOptions{}
+		StepTimeout(2 * time.Second)(options)
+		l := fullLane(&handler{name: "unlimited"}, &handler{name: "quick", step: options})
+		defer l.watch()()
+		pass(time.Second)
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if len(l.backlog) != 1 || l.backlog[0].task.TaskId != "unlimited" {
+			t.Errorf("got %d tasks in the backlog, want only the task without a timeout", len(l.backlog))
+		}
+	})
+}
+
+func TestTaskThatTimesOutInTheBacklogNeverStarts(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		l := fullLane(&handler{name: "pay", run: func(context.Context, *apiv1.LeasedTask) (string, error) {
+			t.Error("the task started after its timeout")
+			return "{}", nil
+		}})
+		j := l.backlog[0]
+		pass(time.Second)
+		l.mu.Lock()
+		l.releaseLocked(1)
+		l.mu.Unlock()
+		synctest.Wait()
+		l.mu.Lock()
+		l.renewedLocked(j, &apiv1.ReportResult{Error: &apiv1.ErrorDetail{Code: "stale_lease", Definite: true}})
+		l.mu.Unlock()
+		synctest.Wait()
 	})
 }

@@ -60,7 +60,7 @@ func (r *Report) stuckWorker(w *apiv1.Worker) {
 		r.add(Warning, "", fmt.Sprintf("worker %q %s, and has no free slot", w.Name, overdue), restart)
 	case w.BlockedMillis > 0:
 		r.Advice = append(r.Advice, Finding{Level: Advice, What: fmt.Sprintf("worker %q %s", w.Name, blocked),
-			Fix: "move blocking code off the event loop; if no long step explains the block, restart the worker" + page})
+			Fix: "move blocking code out of functions and off the event loop; if no long step explains the block, restart the worker" + page})
 	case w.Overdue > 0:
 		r.Advice = append(r.Advice, Finding{Level: Advice, What: fmt.Sprintf("worker %q %s", w.Name, overdue),
 			Fix: "if the steps do not end, or the worker starts no other tasks, restart it" + page})

@@ -1,6 +1,7 @@
 """Workers in real processes that cannot start their tasks."""
 
 import contextlib
+import re
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -86,13 +87,35 @@ def test_a_single_worker_with_a_blocked_loop_runs_def_steps_and_postpones_the_ot
     eventually(site.ledger)
     early = site.order("early")
     eventually(lambda: site.worker("first").blocked_millis > 9000)  # The timeout of pay is shorter.
-    assert site.worker("first").blocked_queues == ["compute", "hang_loop", "pay"]
+    assert site.worker("first").blocked_queues == ["compute", "hang_loop", "pay", "quick"]
     late = site.order("late")
     assert_one_attempt_each(site.job("mail", "mail"))
     assert "has been blocked" in eventually(lambda: [r.text for r in early.why() if r.ref == "pay"])[0]
     site.release()
     assert_one_attempt_each(compute, early, late)
     assert site.ledger() == ["block on first", "early on first", "late on first", "mail on first"]
+
+
+def test_a_step_with_a_short_timeout_returns_before_it_times_out(site: Site) -> None:
+    site.start_worker("first")
+    site.job("compute")
+    eventually(site.ledger)
+    runs = site.client.start(pawl.Function(lambda id: None, "hurried"), "local"), site.job("quick", "queued")
+    eventually(lambda: site.worker("first").blocked_millis > 3000)
+    site.release()
+    assert_one_attempt_each(*runs)
+    assert site.ledger() == ["block on first", "local on first", "queued on first"]
+
+
+def test_doctor_names_a_worker_whose_slots_hold_blocked_functions(site: Site) -> None:
+    site.start_worker("first", concurrency=2)
+    runs = [site.client.start(pawl.Function(lambda: None, "stuck")) for _ in range(2)]
+    eventually(lambda: site.worker("first").blocked_millis)
+    assert re.search(r'advice +worker "first\S+" has been blocked', site.doctor())
+    site.release()
+    for run in runs:
+        run.result(DEADLINE)
+    eventually(lambda: site.worker("first").free == 2)
 
 
 def test_doctor_names_a_worker_whose_slots_hold_timed_out_steps(site: Site) -> None:

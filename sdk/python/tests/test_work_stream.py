@@ -145,3 +145,31 @@ def test_a_step_that_gets_no_thread_returns_and_never_starts(
         run()
     rig.loop.advance(0.5)
     assert (rig.started, rig.sent[-1].heartbeat.blocked_millis) == ([], 0)
+
+
+@pytest.mark.parametrize("waits_for", ["slot", "thread"])
+def test_a_step_that_times_out_while_it_waits_never_starts(
+    rig: SimpleNamespace, monkeypatch: pytest.MonkeyPatch, waits_for: str
+) -> None:
+    """The worker does not know the timeout, as with a task type that an operator has edited."""
+    waiting: list[Callable[[], object]] = []
+    monkeypatch.setattr("pawl._worker.work_stream.time", SimpleNamespace(monotonic=rig.loop.time))
+    if waits_for == "slot":
+        rig.work.receive(dispatch(7))
+    else:
+        monkeypatch.setattr("pawl._worker.work_stream.start_step", start_step)
+        monkeypatch.setattr("pawl._worker.job.run_in_thread", waiting.append)
+        monkeypatch.setattr("pawl._worker.job._prepare", lambda job, code: rig.started.append(job))
+    rig.work.receive(dispatch(8))
+    for _ in range(12):
+        rig.loop.advance(0.11)
+    for job in rig.started[:]:
+        rig.work.finish(job, Completion("{}"))
+    for _ in range(2):
+        results = [{"call": call, "error": {"code": "stale_lease"}} for call in rig.work.pending]
+        rig.work.receive(WorkResponse(results=results))
+    for run in waiting:
+        run()
+    rig.loop.advance(0.11)
+    assert 8 not in [job.attempt.lease for job in rig.started]
+    assert not rig.work.jobs

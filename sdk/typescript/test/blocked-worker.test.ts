@@ -4,9 +4,13 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
+import { create } from '@bufbuild/protobuf'
+import { WorkResponseSchema } from '../dist/esm/gen/worker_pb.js'
 import type * as pawl from '../dist/esm/index.js'
 import { Claims } from '../dist/esm/work-stream/claims.js'
 import { LoopMonitor } from '../dist/esm/work-stream/loop-monitor.js'
+import type { WorkStreamConfig } from '../dist/esm/work-stream/messages.js'
+import { WorkStream } from '../dist/esm/work-stream/work-stream.js'
 import { declare } from './blocking-program.js'
 import { binary, cluster, collect, temporaryDirectory, until, work } from './support.js'
 
@@ -72,6 +76,30 @@ test('the tasks of a single worker wait in their queues for a long step, and use
   release()
   await assertOneAttemptEach([siblings, job])
   assert.deepEqual(ledger(), ['block on first', 'job on first', 'sibling on first'])
+})
+
+test('a step with a short timeout returns before it times out', async (t) => {
+  const { client, first, code, ledger, release } = await start(t)
+  const hurried = await client.start(code.hurried, undefined)
+  await until(() => ledger().length > 0)
+  const job = await client.start(code.quick, 'job')
+  await until(async () => ((await first())?.blockedMillis ?? 0n) > 3000n)
+  release()
+  await assertOneAttemptEach([hurried, job])
+  assert.deepEqual(ledger(), ['block on first', 'job on first', 'local on first'])
+})
+
+test('a step that reaches the timeout of its task type while it waits never starts', (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout', 'setInterval'] })
+  let now = 0
+  t.mock.method(performance, 'now', () => now)
+  const [claims, registration] = [new Claims(), { steps: [], functions: [] }]
+  const stream = new WorkStream({ leaseMillis: 15_000, registration } as unknown as WorkStreamConfig, () => {}, claims)
+  stream.attach({ send() {}, congested: () => false, close() {} })
+  stream.receive(create(WorkResponseSchema, { tasks: [{ taskId: 'late', responseMillis: 15_000n }] }))
+  for (; now < 1300; now += 100) t.mock.timers.tick(100)
+  stream.receive(create(WorkResponseSchema, { results: [{ call: 1n, error: { code: 'stale_lease' } }] }))
+  assert.equal(claims.claim(1), false)
 })
 
 test('either the main thread or the work stream gets a task, even if its cell is used again', () => {

@@ -13,6 +13,8 @@ export function declare(directory: string, worker: string) {
   const hang = pawl.step('hang', { retries: 0, timeout: '2s' }, blockUntilReleased)
   const compute = pawl.step('compute', { retries: 0 }, blockUntilReleased)
   const pay = pawl.step('pay', { retries: 0, timeout: '6s' }, (id: string) => record(id))
+  const quick = pawl.step('quick', { retries: 0, timeout: '2s' }, (id: string) => record(id))
+  const hurried = pawl.fn('hurried', async () => void (await Promise.all([compute(), quick('local')])))
   const order = pawl.fn('order', async (id: string) => void (await pay(id)))
   const hanging = pawl.fn('hanging', async () => {
     try {
@@ -23,7 +25,7 @@ export function declare(directory: string, worker: string) {
     }
   })
   const siblings = pawl.fn('siblings', async () => void (await Promise.all([compute(), pay('sibling')])))
-  return { hang, compute, pay, order, hanging, siblings }
+  return { hang, compute, pay, order, hanging, siblings, quick, hurried }
 }
 
 const [, main, address, directory = ''] = process.argv

@@ -5,10 +5,13 @@ import { type WorkRequest, WorkRequestSchema, WorkResponseSchema } from '../dist
 import type { Command, WorkStreamConfig, WorkStreamEvent } from '../dist/esm/work-stream/messages.js'
 import { WorkStream } from '../dist/esm/work-stream/work-stream.js'
 
+const registration: WorkStreamConfig['registration'] = { steps: [], functions: [] }
+const config = { leaseMillis: 1000, registration } as WorkStreamConfig
+
 test('other reports pass a large report that was interrupted on two streams', (t) => {
   t.mock.timers.enable({ apis: ['setTimeout', 'setInterval'] })
   const events: WorkStreamEvent[] = []
-  const stream = new WorkStream({ leaseMillis: 1000 } as WorkStreamConfig, (posted) => events.push(...posted))
+  const stream = new WorkStream(config, (posted) => events.push(...posted))
   const reconnect = () => {
     const sent = { held: [] as unknown[], reports: [] as unknown[] }
     stream.streamEnded()
@@ -45,7 +48,7 @@ test('results wait for the link, and keep their slots and leases until they are 
   const events: WorkStreamEvent[] = []
   const sent: WorkRequest[] = []
   let allowed = 2
-  const stream = new WorkStream({ leaseMillis: 1000 } as WorkStreamConfig, (posted) => events.push(...posted))
+  const stream = new WorkStream(config, (posted) => events.push(...posted))
   const send = (message: object) => void sent.push(create(WorkRequestSchema, message))
   const last = () => {
     const { credit, reports, heartbeat } = sent.at(-1) as WorkRequest
@@ -72,7 +75,7 @@ test('results wait for the link, and keep their slots and leases until they are 
 test('a renewal that finds its lease stale reports the loss', (t) => {
   t.mock.timers.enable({ apis: ['setTimeout', 'setInterval'] })
   const events: WorkStreamEvent[] = []
-  const stream = new WorkStream({ leaseMillis: 1000 } as WorkStreamConfig, (posted) => events.push(...posted))
+  const stream = new WorkStream(config, (posted) => events.push(...posted))
   stream.attach({ send() {}, congested: () => false, close() {} })
   stream.receive(create(WorkResponseSchema, { tasks: [{ taskId: 'kept' }, { taskId: 'lost' }] }))
   stream.execute({ capacity: 2, commands: [1, 2].map((handle): Command => ({ type: 'renew', handle })) })

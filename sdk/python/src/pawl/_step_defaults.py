@@ -1,5 +1,6 @@
 """The retries and timeouts that a step declares. The cluster stores them as the step's default task type."""
 
+import math
 from dataclasses import KW_ONLY, dataclass
 from typing import Literal
 
@@ -49,3 +50,9 @@ def step_defaults(retries: int | Retries | None, **timeouts: Duration | None) ->
             raise ValueError(f"backoff is {policy.backoff!r}; the allowed values are {', '.join(_BACKOFFS)}")
         defaults.backoff = _BACKOFFS[policy.backoff]
     return defaults
+
+
+def shortest_timeout(defaults: StepDefaults) -> float:
+    """Returns the shortest timeout in seconds, or infinity if the step declares none."""
+    timeouts = defaults.timeout_seconds, defaults.total_timeout_seconds, defaults.progress_timeout_seconds
+    return min((seconds for seconds in timeouts if seconds), default=math.inf)

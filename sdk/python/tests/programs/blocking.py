@@ -45,6 +45,21 @@ def mail(id: str) -> None:
     record(id)
 
 
+@pawl.step(retries=0, timeout=2)
+async def quick(id: str) -> None:
+    record(id)
+
+
+@pawl.function
+def hurried(id: str) -> None:
+    quick(id)
+
+
+@pawl.function
+def stuck() -> None:
+    block()
+
+
 @pawl.function
 def order(id: str) -> None:
     pay(id)

@@ -50,6 +50,10 @@ export class Claims {
     return this.move(handle, resting, free)
   }
 
+  isUnstarted(handle: number): boolean {
+    return Atomics.load(this.cells, handle % cellCount) === valueOf(handle, unstarted)
+  }
+
   isRunning(handle: number): boolean {
     return Atomics.load(this.cells, handle % cellCount) === valueOf(handle, running)
   }

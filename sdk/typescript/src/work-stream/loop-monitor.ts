@@ -1,4 +1,4 @@
-/** A task that has not started after this time returns to its queue. */
+/** A task that has not started after this time, or after a third of its timeout, returns to its queue. */
 const returnMillis = 3000
 /** This is shorter, so that the node has stopped dispatching before the first tasks return. */
 const blockedAfterMillis = 2000
@@ -16,11 +16,14 @@ export class LoopMonitor {
   silentMillis = 0
   private state: 'active' | 'quiet' | 'pinged' = 'active'
   private longestBlock = 0
+  /** A task has been returned since the last message of the main thread. */
+  private suspected = false
   /** The number of returns by task id, oldest first. */
   private readonly returned = new Map<string, number>()
 
   /** How long the event loop has been blocked, or 0. */
   get blockedMillis(): number {
+    if (this.suspected) return Math.max(this.silentMillis, 1000)
     return this.silentMillis >= blockedAfterMillis ? this.silentMillis : 0
   }
 
@@ -29,6 +32,12 @@ export class LoopMonitor {
     this.longestBlock = Math.max(this.longestBlock, this.silentMillis)
     this.silentMillis = 0
     this.state = 'active'
+    this.suspected = false
+  }
+
+  /** Reports a block until the next message. Otherwise the node would dispatch a returned task to this worker again. */
+  suspect(): void {
+    this.suspected = true
   }
 
   /** Lets an interval pass, and reports whether to send a ping. A busy main thread needs none. */
@@ -46,6 +55,11 @@ export class LoopMonitor {
   patience(taskId: string): number {
     if ((this.returned.get(taskId) ?? 0) < maxQuickReturns) return returnMillis
     return Math.min(Math.max(2 * this.longestBlock, returnMillis), maxPatienceMillis)
+  }
+
+  /** Returns how long a step with this timeout may wait. As in patience, the limit grows after repeated returns. */
+  startLimit(taskId: string, timeoutMillis: number): number {
+    return (this.returned.get(taskId) ?? 0) < maxQuickReturns ? timeoutMillis / 3 : (2 * timeoutMillis) / 3
   }
 
   noteReturn(taskId: string): void {

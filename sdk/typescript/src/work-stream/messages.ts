@@ -16,6 +16,9 @@ import type { Trigger } from '../triggers.js'
 /** The version of the function protocol that this SDK implements. */
 export const protocol = 2
 
+/** After this wait, a task may have reached a timeout that only the cluster knows. No timeout is below one second. */
+export const lateMillis = 750
+
 export interface WorkStreamConfig {
   settings: Settings
   /** The name of the stream, which no other stream has. */

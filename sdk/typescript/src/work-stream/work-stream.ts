@@ -17,7 +17,7 @@ import type {
   Task,
   Verdict,
 } from './messages.js'
-import { protocol } from './messages.js'
+import { lateMillis, protocol } from './messages.js'
 
 /** The limit for the reports of one message, and for the leases that a hello can list. */
 const maxBatch = 1000
@@ -27,6 +27,8 @@ const batchBytes = 1 << 20
 const creditFraction = 16
 /** The interval of the check for due renewals. The shortest lease is one second. */
 const renewalCheckMillis = 100
+/** The interval of renewals for a step that has waited for lateMillis. They show whether it has timed out. */
+const confirmMillis = 250
 /** A node stops dispatching after six silent intervals. */
 const heartbeatMillis = 500
 /** A proxy's body limit can cut every stream that carries a large report, so other reports get a head start. */
@@ -49,8 +51,14 @@ interface Lease {
   released: boolean
   /** The main thread waits for the response to this renewal, or to a later one. */
   awaitedRenewal?: bigint | undefined
+  /** The step has requested a renewal before its start, and has sent no read since. */
+  confirming: boolean
   /** The time since the lease arrived, counted in heartbeat intervals. */
   age: number
+  /** The time of the lease's arrival, or of the request for a local step. */
+  since: number
+  /** The shortest timeout that the step declares, or Infinity. */
+  timeoutMillis: number
   /** This thread has returned the task. */
   returned: boolean
   /** The function of a local step. */
@@ -104,6 +112,8 @@ export class WorkStream {
    */
   private readonly uncredited = new Set<Report>()
   private readonly loop = new LoopMonitor()
+  /** The shortest declared timeout of each step, in milliseconds. */
+  private readonly timeouts = new Map<string, number>()
   private events: WorkStreamEvent[] = []
   private stream: RpcStream | undefined
   private lastHandle = 0
@@ -125,7 +135,14 @@ export class WorkStream {
     private readonly post: (events: WorkStreamEvent[]) => void,
     private readonly claims = new Claims(),
   ) {
-    setInterval(() => this.renewDue(), renewalCheckMillis)
+    for (const { name, defaults } of config.registration.steps) {
+      const seconds = [defaults?.timeoutSeconds, defaults?.totalTimeoutSeconds, defaults?.progressTimeoutSeconds]
+      this.timeouts.set(name, 1000 * Math.min(...seconds.map((value) => Number(value) || Infinity)))
+    }
+    setInterval(() => {
+      this.watchUnstarted()
+      this.renewDue()
+    }, renewalCheckMillis)
     setInterval(() => {
       this.heartbeatDue = true
       if (this.loop.tick(heartbeatMillis)) this.events.push({ type: 'ping' })
@@ -182,6 +199,7 @@ export class WorkStream {
   /** Handles a message of the main thread. */
   execute({ commands, capacity }: Commands): void {
     this.capacity = capacity
+    if (this.loop.blockedMillis) this.heartbeatDue = true // It reports the end of the block.
     this.loop.heard()
     for (const command of commands) this.apply(command)
     this.flush()
@@ -230,6 +248,33 @@ export class WorkStream {
     }
   }
 
+  /** Returns the unstarted steps whose timeouts approach, and renews the other late tasks early. */
+  private watchUnstarted(): void {
+    const now = performance.now()
+    for (const lease of this.leases.values()) {
+      if (lease.released || !this.isUnstarted(lease)) continue
+      const waited = now - lease.since
+      if (waited >= this.loop.startLimit(lease.taskId, lease.timeoutMillis) && this.take(lease)) {
+        this.giveBack(lease)
+        this.loop.suspect()
+        this.heartbeatDue = true
+        this.events.push({ type: 'ping' })
+      } else if (waited >= lateMillis) {
+        lease.due = Math.min(lease.due, now + confirmMillis)
+      }
+    }
+  }
+
+  /** A step that has requested a confirmation of its lease has not started either. */
+  private isUnstarted({ handle, confirming }: Lease): boolean {
+    return confirming ? !this.claims.isRunning(handle) : this.claims.isUnstarted(handle)
+  }
+
+  /** Takes an unstarted task from the main thread, and reports whether that has succeeded. */
+  private take({ handle, confirming }: Lease): boolean {
+    return this.claims.takeUnstarted(handle) || (confirming && this.claims.takeResting(handle))
+  }
+
   private giveBack(lease: Lease): void {
     lease.released = lease.returned = true
     this.loop.noteReturn(lease.taskId)
@@ -254,9 +299,11 @@ export class WorkStream {
     } else if (command.type === 'read') {
       const { from, aboveEntry, functionLease } = command
       lease.requesting = true
+      lease.confirming = false
       this.report(lease, { case: 'read', value: { from, aboveEntry, functionLease, protocol, orderedInbox: true } }, 0)
     } else if (command.type === 'renew') {
       lease.awaitedRenewal = this.renew(lease).call
+      lease.confirming = !this.claims.isRunning(lease.handle)
     } else if (command.verdict) {
       lease.released = true
       const report = this.report(lease, command.verdict, payloadBytes(command.verdict))
@@ -302,6 +349,7 @@ export class WorkStream {
     this.received++
     this.listed++
     const held = this.hold(task, performance.now())
+    held.timeoutMillis = this.timeouts.get(task.type) ?? Infinity
     this.dispatched.set(task.taskId, held)
     this.events.push({ type: 'task', task: taskOf(task, held.handle) })
   }
@@ -319,7 +367,10 @@ export class WorkStream {
       local: caller !== undefined,
       renewing: false,
       released: false,
+      confirming: false,
       age: 0,
+      since,
+      timeoutMillis: Infinity,
       returned: false,
       caller,
       requesting: false,
@@ -386,6 +437,7 @@ export class WorkStream {
       }
       if (!stale || lease.released) return
       lease.due = Infinity
+      this.take(lease) // A blocked main thread would start the step before it sees the event.
       this.events.push({ type: 'lost', handle })
     } else if (!request) {
       this.concluded(report, error, stale)
@@ -402,10 +454,13 @@ export class WorkStream {
   private advanced(report: Report, { calls, entries, released }: AdvanceResult): void {
     if (report.done) this.remove(report.done)
     report.lease.entries = Math.max(report.lease.entries, entries)
-    const receipts = calls.map((receipt): Receipt => {
+    const sent = report.what.case === 'advance' ? report.what.value.calls : undefined
+    const receipts = calls.map((receipt, index): Receipt => {
       const { id, taskId, lease, idempotencyKey, traceparent } = receipt
       if (!taskId) return { id }
-      const { handle, millis } = this.hold(receipt, report.firstSent, report.lease)
+      const held = this.hold(receipt, report.firstSent, report.lease)
+      held.timeoutMillis = this.timeouts.get(sent?.[index]?.name ?? '') ?? Infinity
+      const { handle, millis } = held
       const age = performance.now() - report.firstSent
       if (age >= Math.min(millis, report.lease.millis)) this.events.push({ type: 'late', handle })
       return { id, local: { handle, taskId, lease, idempotencyKey, traceparent } }

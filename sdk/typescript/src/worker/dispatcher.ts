@@ -3,6 +3,7 @@ import type { Claims } from '../work-stream/claims.js'
 import {
   type Command,
   type Commands,
+  lateMillis,
   handBack,
   type WorkStreamEvent,
   type Task,
@@ -73,6 +74,8 @@ export class Dispatcher {
   private readonly steps = new Map<number, StepRun>()
   /** Tasks that arrived after local steps had taken their slots. */
   private readonly backlog = new Map<number, Task>()
+  /** When each task entered the backlog. */
+  private readonly arrivals = new WeakMap<Task, number>()
   /** The functions that wait without a local step, oldest first. */
   private readonly waiting = new Set<FunctionRun>()
   /** The functions that proceed in the next tick. */
@@ -82,7 +85,7 @@ export class Dispatcher {
   private readonly unconfirmed = new Set<StepRun>()
   /** Steps that start after the next flush, because they could block a function in the middle of its code. */
   private readonly postponed: (() => void)[] = []
-  /** The handles of local steps whose leases need such a confirmation. */
+  /** The handles of steps whose leases need such a confirmation. */
   private readonly late = new Set<number>()
   /** The keys of the warnings that warnOnce has logged. */
   private readonly warned = new Set<string>()
@@ -124,6 +127,7 @@ export class Dispatcher {
       this.received++
       this.backlog.set(event.task.handle, event.task)
       this.release(0)
+      if (this.backlog.size > 0) this.arrivals.set(event.task, performance.now())
     } else if (event.type === 'acknowledged') {
       this.results--
       if (this.backlog.size > 0) this.release(0)
@@ -304,6 +308,8 @@ export class Dispatcher {
   private start(task: Task, target: Spec): void {
     this.busy++
     if (target.kind === 'step' || task.ref === replayRef) {
+      const arrival = this.arrivals.get(task)
+      if (arrival !== undefined && performance.now() - arrival >= lateMillis) this.late.add(task.handle)
       this.startStep(new StepRun(this, task, target))
     } else {
       const mock = this.options.hooks.mocks?.get(task.type)

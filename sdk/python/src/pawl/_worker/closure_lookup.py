@@ -17,7 +17,7 @@ from pawl._replay.invocation import BLOCK_SECONDS, BLOCKED, Code, Invocation
 from pawl._replay.machine import Machine
 from pawl._replay.records import OPEN, PROTOCOL, Closure, Record
 from pawl._replay.records import Stall as Mismatch
-from pawl._worker.job import Job, StepCode, start_step
+from pawl._worker.job import Job, StepCode
 from pawl._worker.stall import Stall
 from pawl.api.v1.function_pb2 import FUNCTION_RULES_UNSPECIFIED, InlineCaller, Journal, RecordedCall
 from pawl.api.v1.worker_pb2 import FailReport, ProgressReport, Report, ReportResult
@@ -116,7 +116,7 @@ class ClosureLookup:
 
     def _run(self, closure: Closure, release: Callable[[], object]) -> None:
         self._job.attempt._closure, self._job.release = closure, release
-        start_step(self._work_stream, self._job, self._step)
+        self._work_stream.start_after_lookup(self._job, self._step)
 
     def _fail(self, problem: str, terminal: bool = False, error: BaseException | None = None) -> None:
         work_stream, attempt, caller = self._work_stream, self._job.attempt, self._caller

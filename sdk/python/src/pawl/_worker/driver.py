@@ -106,12 +106,18 @@ class Driver:
         """Returns the local steps whose results are neither acknowledged nor in a report of their own."""
         return [*self.steps.values(), *([self._done[0]] if self._done is not None else [])]
 
+    @property
+    def blocked_seconds(self) -> float:
+        """Returns how long the function's code has run without reaching a wait."""
+        return self._blocked_seconds if self._running else 0
+
     def tick(self, now: float, interval: float) -> None:
         if self._running and self._machine is not None:
             turns = self._machine.turns
             self._blocked_seconds = self._blocked_seconds + interval if turns == self._turns else 0
             self._turns = turns
             if self._blocked_seconds > BLOCK_SECONDS:
+                self._work_stream.blocked_at = now
                 self._machine.stall(BLOCKED)
                 self._stall(self._machine.fault or BLOCKED)
         elif now >= self._deadline:

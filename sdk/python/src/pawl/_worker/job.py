@@ -61,6 +61,7 @@ class StepCode:
     inline: bool = False  # The body calls the closure of the current attempt.
     mocked: bool = False
     shared: bool = False
+    timeout: float = math.inf  # the shortest declared timeout, in seconds
 
 
 @dataclass(slots=True, eq=False)
@@ -82,6 +83,8 @@ class Job:
     caller: Driver | None = None  # set for a local step
     driver: Driver | None = None  # set when a function has started
     renew_at: float = math.inf
+    since: float = 0  # the monotonic time of the lease's arrival, or of the request for a local step
+    timeout: float = math.inf  # as in StepCode
     waited: float = 0  # the seconds in the backlog, and in the wait for a thread or the event loop
     renewing: bool = False
     unconfirmed: bool = False  # The step starts when a renewal has confirmed its lease.

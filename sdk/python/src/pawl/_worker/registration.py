@@ -13,6 +13,7 @@ from pawl._errors import ClusterError, Conflict, cluster_error
 from pawl._replay.invocation import Code
 from pawl._replay.records import MESSAGE_ORDERS, PROTOCOL
 from pawl._resources import Resources
+from pawl._step_defaults import shortest_timeout
 from pawl._targets import Function, Step, declared, declared_entities
 from pawl._threads import log, run_to_end
 from pawl._transport.channel import ENABLE_SECONDS, Channel
@@ -90,9 +91,8 @@ def collect(declarations: Iterable[Declaration]) -> tuple[dict[str, StepCode], d
             if isinstance(item, Function):
                 functions[queue] = item._code()
             else:
-                steps[queue] = StepCode(
-                    item.name, item._body, item._signature, item._asynchronous, item._inline, shared=item._shared
-                )
+                code = StepCode(item.name, item._body, item._signature, item._asynchronous, item._inline)
+                steps[queue] = replace(code, shared=item._shared, timeout=shortest_timeout(item._defaults))
     strict = frozenset(queue for queue, item in owners.items() if isinstance(item, Step) and item.strict)
     return steps, {queue: replace(code, strict_steps=strict) for queue, code in functions.items()}
 

@@ -28,7 +28,7 @@ from pawl._transport.nodes import Backoff
 from pawl._worker.attempt import Attempt
 from pawl._worker.closure_lookup import ClosureLookup
 from pawl._worker.driver import Driver
-from pawl._worker.handover import RETURN_SECONDS, Handover
+from pawl._worker.handover import LATE_SECONDS, RETURN_SECONDS, Handover, has_waited_too_long
 from pawl._worker.job import Job, StepCode, Verdict, start_step
 from pawl._worker.middleware import Middleware
 from pawl._worker.replay_task import REPLAY_REF, ReplayTask
@@ -57,6 +57,9 @@ _MAX_BATCH_BYTES = 1 << 20
 _CREDIT_FRACTION = 16
 _TICK_SECONDS = 0.1
 _HEARTBEAT_SECONDS = 0.5  # A node stops dispatching after six silent intervals.
+_CONFIRM_SECONDS = 0.25  # the interval of renewals for a late step that waits for a thread or the event loop
+# For this time after a function has stalled because it blocked, any wait in function code counts as a block.
+_SUSPICION_SECONDS = 60.0
 _FREEZE_SECONDS = 1.0  # No lease is shorter.
 _THAW_SECONDS = 5.0  # enough to read the messages that were buffered during a freeze
 # A proxy with a body limit cuts each stream at a large report. Delaying that report lets the others pass.
@@ -125,9 +128,9 @@ class WorkStream:
     __slots__ = (
         "_awake_at", "_backlog", "_busy", "_calls", "_credit", "_drivers", "_flushing", "_heartbeat", "_heartbeat_due",
         "_locals", "_queue", "_received", "_results", "_skipped_millis", "_streams", "_thawed_at", "_ticking",
-        "_uncredited", "_verdicts", "_waiting", "channel", "connected", "declares", "drained", "engine", "functions",
-        "handover", "jobs", "killed", "leaving", "name", "options", "pending", "progress", "restart_worker",
-        "running_steps", "scheduler", "step_context", "step_log", "steps", "stream",
+        "_uncredited", "_verdicts", "_waiting", "blocked_at", "channel", "connected", "declares", "drained", "engine",
+        "functions", "handover", "jobs", "killed", "leaving", "name", "options", "pending", "progress",
+        "restart_worker", "running_steps", "scheduler", "step_context", "step_log", "steps", "stream",
     )  # fmt: skip
 
     def __init__(
@@ -152,6 +155,7 @@ class WorkStream:
         self.leaving = False
         self.killed = False
         self.connected = False  # A node has responded on this stream or an earlier one.
+        self.blocked_at = -math.inf  # when a function last stalled because its code blocked
         self.progress = 0  # accepted advances of functions and outcomes of steps
         self.running_steps: set[Job] = set()  # with or without a lease; each step's thread removes its job
         self.drained = asyncio.Event()  # The worker is shutting down, and has no tasks or reports left.
@@ -283,10 +287,22 @@ class WorkStream:
 
     def _describe_block(self, heartbeat: Heartbeat) -> None:
         """A blocked event loop stops only the steps that need it. The code that blocks it may wait for other tasks."""
-        if seconds := self.handover.blocked_seconds:
+        if seconds := self._seconds_blocked_by_functions():
+            heartbeat.blocked_millis = round(seconds * 1000)
+        elif seconds := self.handover.blocked_seconds:
             heartbeat.blocked_millis = round(seconds * 1000)
             if not self.handover.lacks_threads:
                 heartbeat.blocked_queues.extend(self.options.queues(self.handover.blocked_steps, ()))
+
+    def _seconds_blocked_by_functions(self) -> float:
+        """Returns how long blocked function code has held all slots, or 0."""
+        if self._free_slots() > 0:
+            return 0
+        threshold = 0 if time.monotonic() - self.blocked_at < _SUSPICION_SECONDS else RETURN_SECONDS
+        blocked = [driver for driver in self._drivers.values() if driver.blocked_seconds > threshold]
+        if sum(driver.slots for driver in blocked) < self.options.concurrency:
+            return 0
+        return max(1, *(driver.blocked_seconds for driver in blocked))
 
     def _held(self) -> set[Job]:
         """Returns the jobs whose leases the node must keep alive, including those with an unacknowledged result."""
@@ -297,16 +313,25 @@ class WorkStream:
         self._heartbeat = self.engine.loop.call_later(_HEARTBEAT_SECONDS, self._beat)
         self._heartbeat_due = True
         self._recently_frozen()
-        self._return_unstarted()
-        self._wake()
-
-    def _return_unstarted(self) -> None:
-        """Returns the tasks that have waited too long for a slot, a thread or the event loop."""
         for job in self._backlog:
             job.waited += _HEARTBEAT_SECONDS
-        while self._backlog and self._backlog[0].waited > RETURN_SECONDS:
-            self._return(self._backlog.popleft())
-        for job in self.handover.check(_HEARTBEAT_SECONDS):
+        self.handover.check(_HEARTBEAT_SECONDS)
+        self._return_unstarted(time.monotonic())
+        self._wake()
+
+    def _return_unstarted(self, now: float) -> None:
+        """Returns the tasks that have waited too long for a slot, a thread or the event loop."""
+        for job in [job for job in self._backlog if has_waited_too_long(job, now)]:
+            self._backlog.remove(job)
+            self._return(job)
+        self._take_back_steps(now)
+        for job in self.handover.unstarted():
+            if now - job.since >= LATE_SECONDS:
+                job.renew_at = min(job.renew_at, now + _CONFIRM_SECONDS - _TICK_SECONDS)
+
+    def _take_back_steps(self, now: float) -> None:
+        for job in self.handover.take_expired(now):
+            self._heartbeat_due = True  # It reports the block.
             self.running_steps.discard(job)
             self.finish(job, ReturnReport())
 
@@ -474,7 +499,17 @@ class WorkStream:
         self._hold(job, since)
         assert job.caller is not None
         age = time.monotonic() - since
-        self._start(job, late=age >= job.lease_seconds or age >= (job.caller.job.lease_seconds or math.inf))
+        late = age >= job.lease_seconds or age >= (job.caller.job.lease_seconds or math.inf)
+        self._start(job, late=late and job.lease_seconds > 0)
+
+    def start_after_lookup(self, job: Job, code: StepCode) -> None:
+        """Runs an inline step. Its lookup does not count as a wait, because it would take as long on any worker."""
+        now = time.monotonic()
+        late, job.since = now - job.since >= LATE_SECONDS, now
+        if late:
+            self._start(job, late=True)
+        else:
+            start_step(self, job, code)
 
     def finish(self, job: Job, verdict: Verdict) -> None:
         """Reports the result of a step, which takes over its slot. A local step passes both to its function."""
@@ -507,7 +542,9 @@ class WorkStream:
         self.send(job, job.report(ReturnReport()))
 
     def _hold(self, job: Job, since: float) -> None:
-        self.jobs[job] = None
+        self.jobs[job], job.since = None, since
+        if isinstance(job.code, StepCode):
+            job.timeout = job.code.timeout
         if job.lease_seconds:
             job.renew_at = since + job.lease_seconds / 3
         if not self._ticking:
@@ -516,7 +553,7 @@ class WorkStream:
 
     def _start(self, job: Job, late: bool = False, confirmed: bool = False) -> None:
         """Runs a job that has a slot. If the lease of a step may have expired, a renewal must confirm it first."""
-        doubtful = not confirmed and job.lease_seconds and (late or self._recently_frozen())
+        doubtful = not confirmed and (late or (job.lease_seconds and self._recently_frozen()))
         if job.lost or (confirmed and job.attempt.stopping):
             self.engine.post(self.finish, job, ProgressReport())
         elif isinstance(job.code, StepCode) and doubtful:
@@ -544,12 +581,14 @@ class WorkStream:
         self._busy -= slots
         while self._backlog and self._free_slots() > 0:
             self._busy += 1
-            self._start(self._backlog.popleft())
+            job = self._backlog.popleft()
+            self._start(job, late=time.monotonic() - job.since >= LATE_SECONDS)
         self._wake()
 
     def _tick(self) -> None:
         """Renews the leases that are due in one message, and checks the deadlines of functions."""
         now = time.monotonic()
+        self._return_unstarted(now)
         for job in list(self.jobs):
             if now >= job.renew_at:
                 self.renew(job)
@@ -643,6 +682,7 @@ class WorkStream:
             self.report(job, ProgressReport())
             job.stop(lost=True)
         self.jobs.clear()
+        self._take_back_steps(time.monotonic())
         self._wake()
 
     def kill(self) -> None:
