@@ -25,7 +25,7 @@ func TestExplanationNamesASilentWorker(t *testing.T) {
 	}}}}
 	for queue, want := range map[string]string{"a": `Worker "frozen" serves "a", but has not responded for 5s`, "b": "unchanged", "c": "unchanged"} {
 		r := []fsm.Reason{{Kind: fsm.WhyNoWorker, Queue: fsm.Queue(queue), Text: "unchanged"}}
-		if explainWorkers(t.Context(), s, r); !strings.HasPrefix(r[0].Text, want) {
+		if explainWorkers(t.Context(), s, fsm.View{}, r); !strings.HasPrefix(r[0].Text, want) {
 			t.Errorf("queue %s: got %q, want %q", queue, r[0].Text, want)
 		}
 	}
