@@ -618,29 +618,21 @@ func TestCompensationThatPrecedesAllEffectsParksALaterJoin(t *testing.T) {
 	})
 }
 
-func TestChildThatOtherWorkMayHaveUndoneCanBeRestartedFirst(t *testing.T) {
-	for _, undoneBy := range []string{"a compensation", "an error handler"} {
+func TestPlanWarnsIfOtherWorkMayHaveUndoneAKeyedChild(t *testing.T) {
+	for _, undoneBy := range []string{"a compensation", "an error handler", "nothing"} {
 		withAndWithoutArchiving(t, undoneBy, func(f keyedRun) {
-			keys, call := newKeyLog(t), strictKeyedCall(def.CallChild)
 			if f.completeCall(mainStep("load", 0)); undoneBy == "a compensation" {
 				f.record(inMainBranch(undoOf("payout")))
 			}
-			f.calls(call)
-			payout := f.child("card")
-			f.complete(keys.want("undone", payout.pays(payIn("pay"))), `{}`)
-			payout.returns(`{}`)
+			f.completesChild(strictKeyedCall(def.CallChild))
 			if f.failCall(mainStep("ship", 2)); undoneBy == "an error handler" {
 				f.completeCall(mainStep("claw_back", 3))
 			}
 			if f.failBy("ship"); undoneBy == "a compensation" {
 				f.wantUndone("payout")
 			}
-			wantPlanWarning(f.t, f.dryPlan(&command.RestartExecution{Exec: f.id}), "first restart the keyed child", true)
-			payout.restarts()
-			f.complete(keys.want("repeated", payout.pays(payIn("pay"))), `{}`)
-			payout.returns(`{}`)
-			f.restarts()
-			f.calls(call)
+			wantPlanWarning(f.t, f.restarts(), "if that has undone the work", undoneBy != "nothing")
+			f.calls(strictKeyedCall(def.CallChild))
 			f.wantOutcome("card", state.CallCompleted)
 		})
 	}

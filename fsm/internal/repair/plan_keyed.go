@@ -276,11 +276,11 @@ func (p *Planner) warnOfKeyedCalls(c *state.Change) {
 	k := p.keyed
 	if x := k.calls[joinsUndone]; x.count > 0 {
 		p.Warn(command.Join("a compensation may have undone the keyed work of ", x.String(), ", which does not run again by itself (",
-			"a keyed call in a strict function is parked until you decide; in any other function it gets the old result, unless you first restart the keyed child)"))
+			"a keyed call in a strict function is parked until you decide; in any other function it gets the old result, so you must repeat undone work yourself)"))
 	}
 	if x := k.maybeUndone; x.count > 0 {
 		p.Warn(command.Join("the keyed work of ", x.String(), " does not run again, although an error handler or a registered compensation has run ",
-			"(if that has undone the work, first restart the keyed child)"))
+			"(if that has undone the work, you must repeat it yourself)"))
 	}
 	if x := k.maybeAnswered; x.count > 0 {
 		p.Warn(command.Join("the failed keyed child of ", x.String(), " runs again, although the code has done other work after its failure ",

@@ -5,16 +5,17 @@ import (
 	"github.com/pawlhq/pawl/fsm/internal/flow"
 	"github.com/pawlhq/pawl/fsm/internal/function"
 	"github.com/pawlhq/pawl/fsm/internal/state"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // A child cannot run again after an ancestor has compensated or was replaced, because a new child does its work instead.
-// A child that keeps its key gets no such successor: every new call finds it. An operator may therefore repair it
+// A failed child that keeps its key gets no such successor: every new call finds it. An operator may therefore repair it
 // without its ancestors, after a confirmation.
 
 // isStranded reports whether e is such a child.
 func isStranded(s *state.State, e *state.Execution) bool {
 	t, called := s.FindTask(e.Parent)
-	if !called || !e.HoldsKey() || !e.Status.Terminal() || !s.Since(function.RepairsMarkChildren) {
+	if !called || !e.HoldsKey() || !e.Status.Terminal() || e.Status == types.Completed || !s.Since(function.RepairsMarkChildren) {
 		return false
 	}
 	parent := s.ExecOf(t)

@@ -38,7 +38,9 @@ class RemainingCompensation:
 
     @classmethod
     def _of(cls, c: pb.RemainingCompensation) -> Self:
-        return cls(c.number, c.name, c.input, c.reason, c.idempotency_key, c.compensated_key, c.earlier_round, c.in_doubt)
+        return cls(
+            c.number, c.name, c.input, c.reason, c.idempotency_key, c.compensated_key, c.earlier_round, c.in_doubt
+        )
 
 
 def selection_request(
