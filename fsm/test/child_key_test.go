@@ -363,6 +363,26 @@ func TestOperatorCanResumeAnAnsweredChild(t *testing.T) {
 	}
 }
 
+func TestRerunFromAnAnsweredChildWarnsOfItsFallback(t *testing.T) {
+	withAndWithoutArchiving(t, "", func(f keyedRun) {
+		failureCases()["keyed fallback"].play(f)
+		wantPlanWarning(f.t, f.repairs(f.correction("card", "")), "if that work was a fallback", true)
+	})
+}
+
+func TestWarningOfAKeyedChildOutlivesARunThatEndsBeforeIt(t *testing.T) {
+	for name, warns := range map[string]bool{"alert and raise": true, "uncaught": false} {
+		withAndWithoutArchiving(t, name, func(f keyedRun) {
+			failureCases()[name].play(f)
+			f.restarts()
+			f.failAtStep()
+			wantPlanWarning(f.t, f.repairs(&command.RetryExecution{Exec: f.id}), "an earlier repair has warned", warns)
+			f.must(&command.TerminateExecution{Exec: f.id})
+			wantPlanWarning(f.t, f.restarts(), "an earlier repair has warned", warns)
+		})
+	}
+}
+
 func TestRerunFromAnEarlierCallKeepsAnAnsweredFailure(t *testing.T) {
 	withAndWithoutArchiving(t, "", func(f keyedRun) {
 		f.completeCall(mainStep("load", 0))

@@ -83,6 +83,17 @@ func (m *ChildMarks) SetUndoneBelow(s *state.State, name string) {
 	m.put(markHash(markBelow, types.ExecID{}, name), s.Index)
 }
 
+// SetDoubt records that the plan has warned of a keyed child. Later runs may end before they reach that child.
+func (m *ChildMarks) SetDoubt(s *state.State) { m.put(doubtMark(), s.Index) }
+
+// HasDoubt reports whether an earlier repair of e has called SetDoubt.
+func HasDoubt(e *state.Execution) bool {
+	_, found := storedMark(e, doubtMark())
+	return found
+}
+
+func doubtMark() uint64 { return markHash(MarkAnswered, types.ExecID{}, "doubt") }
+
 // Inherit adds the stored marks of e that m lacks.
 func (m *ChildMarks) Inherit(e *state.Execution) {
 	for mark := range slices.Chunk(encodedMarks(e), markSize) {

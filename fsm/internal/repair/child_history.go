@@ -21,8 +21,9 @@ type childHistory struct {
 	answered map[types.ExecID]bool
 	// followed has the children after whose failure the code has done any work that depends on it.
 	followed map[types.ExecID]bool
-	// ranHandler means that the code has done such work after the error or the cancellation that has ended it.
-	ranHandler bool
+	// handledAt is the journal number of the error or the cancellation that has ended the function, if such work has
+	// followed it. It is 0 otherwise.
+	handledAt uint32
 	// undone has the ids of the calls that a compensation may have undone.
 	undone map[uint32]bool
 	// ranRegistered means that a registered compensation has run, and ranUnknown that the records lack its registration.
@@ -85,7 +86,7 @@ func readChildHistory(s *state.State, e *state.Execution) *childHistory {
 	return h
 }
 
-// findAnswers sets h.answered, h.followed and h.ranHandler.
+// findAnswers sets h.answered, h.followed and h.handledAt.
 func (h *childHistory) findAnswers(s *state.State, e *state.Execution, r *childRecords) {
 	// A function that raises its own error has usually wrapped the last one that it received.
 	cause, caused := s.Tasks.Get(types.TaskID{Exec: e.ID, Serial: e.Function.Cause})
@@ -109,7 +110,9 @@ func (h *childHistory) findAnswers(s *state.State, e *state.Execution, r *childR
 	if end.Entry == 0 && e.Status == types.Failed && cause != nil && e.IsCall(cause) {
 		end = effects.Failure{Call: s.CallOf(cause).Facts(), Entry: cause.Entry}
 	}
-	h.ranHandler = end.Entry != 0 && effects.Followed([]effects.Failure{end}, r.later)[end.ID]
+	if end.Entry != 0 && effects.Followed([]effects.Failure{end}, r.later)[end.ID] {
+		h.handledAt = end.Entry
+	}
 }
 
 // noteCompensation returns the id of the call that has declared or registered a compensation, or 0.

@@ -103,8 +103,9 @@ func (k *keyedPlan) mark(s *state.State, e *state.Execution, t *state.Task) chil
 	h, call := k.enter(s, e), &s.CallOf(t).Call
 	chosen := k.from != nil && k.from.ID.Exec == e.ID && k.from.Child == target
 	v.answered, v.undone = (v.answered || h.answered[target]) && !chosen, v.undone || h.ranUnknown || h.undone[t.Node.Fragment]
-	v.followed, v.maybeUndone = (v.followed || h.followed[target]) && !chosen, v.maybeUndone || h.ranRegistered || h.ranHandler
 	child, found := s.Find(target)
+	v.followed = v.followed || h.followed[target] || found && function.FailureWasAnswered(s, e, child)
+	v.maybeUndone = v.maybeUndone || h.ranRegistered || call.After < h.handledAt
 	unread := !found && !t.Status.Successful() // Its own compensations are unknown.
 	if call.Kind == def.CallChild && (v.undone || unread) {
 		k.marks.SetUndoneBelow(s, call.Name)
@@ -286,6 +287,12 @@ func (p *Planner) warnOfKeyedCalls(c *state.Change) {
 		p.Warn(command.Join("the failed keyed child of ", x.String(), " runs again, although the code has done other work after its failure ",
 			"(if that work was a fallback, this pays twice, so finish the work yourself instead)"))
 	}
+	if k.maybeUndone.count+k.maybeAnswered.count > 0 {
+		k.marks.SetDoubt(p.S)
+	} else if owner, _ := p.S.Find(k.owner); function.HasDoubt(owner) && c.Op != state.OpUpgrade {
+		p.Warn("an earlier repair has warned that a keyed child may have been undone or replaced by a fallback, and this plan lists only the calls of the last run " +
+			"(if the code has not reached that child since, the risk remains)")
+	}
 	if x := k.calls[resumesChild]; x.count > 0 && c.Build != "" {
 		p.Warn(command.Join("the keyed child of ", x.String(), " resumes on its own build (to move it, first run `pawl execution retry ", x.target.String(), " --build ", c.Build, "`)"))
 	}
@@ -300,7 +307,7 @@ func (k *keyedPlan) notes() (notes []string) {
 		call, id := x.String(), x.target.String()
 		keyed := command.Join("with its old key and input, ", call)
 		notes = append(notes, [...]string{
-			keepsAnswered: command.Join(keyed, " gets its old error, because the code has done other work after that failure (to run it anyway, first repair execution ", id, ")"),
+			keepsAnswered: command.Join(keyed, " gets its old error, because the code has done other work after that failure (unless that work was a fallback, first repair execution ", id, ")"),
 			keepsError:    command.Join(keyed, " gets its old error, because that child cannot resume with this call (first repair execution ", id, ")"),
 			resumesChild:  command.Join(keyed, " resumes that child with its idempotency keys"),
 			joinsResult:   command.Join(keyed, " gets its old result"),
