@@ -34,9 +34,10 @@ var planHeadings = map[apiv1.RepairGroup_Action]string{
 
 // planRisks explains why an action needs confirmation.
 var planRisks = map[apiv1.RepairGroup_Action]string{
+	apiv1.RepairGroup_KEEP:          " (other work may repeat it, or its key may change)",
 	apiv1.RepairGroup_NEW_KEY:       " (may repeat an effect)",
 	apiv1.RepairGroup_AFTER_FAILURE: " (may be an error handler)",
-	apiv1.RepairGroup_SAME_KEY:      " (retries may send the new input)",
+	apiv1.RepairGroup_SAME_KEY:      " (the input or the key may change)",
 	apiv1.RepairGroup_REDELIVER:     " (may approve other work; see --discard-messages)",
 }
 
