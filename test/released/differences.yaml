@@ -408,6 +408,9 @@
     - programs: &sdktest [0.3.0 sdk/sdktest, 0.4.0 sdk/sdktest]
       test: TestArchivedCallsCoverEveryRouteAndRPCThatNamesAnExecution
       output: has no call that matches TaskService/ResolveParked
+    - programs: [0.5.0 sdk/sdktest]
+      test: TestArchivedCallsCoverEveryRouteAndRPCThatNamesAnExecution
+      output: has no call that matches ExecutionService/ResolveCompensations
 
 - kind: addition
   change: The response to a repair has a plan, whose digest differs between executions.
