@@ -74,7 +74,7 @@ def test_the_kit_warns_once_for_each_line(strict, caplog):
 def test_async_functions_branches_and_methods_are_observed(caplog):
     @pawl.entity
     @dataclasses.dataclass
-    class Meter:
+    class ParkingMeter:
         def read(self) -> None:
             pawl.spawn(lambda: bool(READS[0]())).result()
 
@@ -88,12 +88,12 @@ def test_async_functions_branches_and_methods_are_observed(caplog):
 
     @pawl.function
     def call() -> None:
-        pawl.ref(Meter, "a").read()
+        pawl.ref(ParkingMeter, "a").read()
 
-    with Sandbox(Meter, gather, call) as sandbox:
+    with Sandbox(ParkingMeter, gather, call) as sandbox:
         sandbox.run(call)
         sandbox.run(gather)
-    assert warnings(caplog) == [("Meter.read", line_of(READS[0])), ("gather", line_of(READS[1]))]
+    assert warnings(caplog) == [("ParkingMeter.read", line_of(READS[0])), ("gather", line_of(READS[1]))]
 
 
 def test_steps_libraries_and_conversions_are_not_reported(caplog):

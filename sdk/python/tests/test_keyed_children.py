@@ -18,7 +18,7 @@ def test_the_advice_for_a_parked_join_repeats_the_undone_payout(detached: bool) 
     outages = [pawl.Terminal("the mail server is down")]
 
     @pawl.step
-    def transfer(cents: int) -> None:
+    def wire_payout(cents: int) -> None:
         payouts[pawl.attempt().idempotency_key] = cents
 
     @pawl.step
@@ -28,17 +28,17 @@ def test_the_advice_for_a_parked_join_repeats_the_undone_payout(detached: bool) 
 
     @pawl.function(strict=True)
     def payout(cents: int) -> None:
-        transfer(cents)
+        wire_payout(cents)
 
     @pawl.function(strict=True)
     def sale(order: str) -> None:
         keyed = payout.options(key=order)
         (keyed.detach if detached else keyed)(500)
-        pawl.compensate(transfer, -500)
+        pawl.compensate(wire_payout, -500)
         pawl.sleep(60)
         mail()
 
-    with Sandbox(sale, payout, transfer, mail) as sandbox:
+    with Sandbox(sale, payout, wire_payout, mail) as sandbox:
         run = sale.start("order-7")
         with pytest.raises(pawl.ExecutionFailed, match="mail server"):
             run.result()

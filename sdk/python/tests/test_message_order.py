@@ -272,7 +272,7 @@ def test_a_canceled_task_that_has_affected_the_code_stalls_instead_of_repeating_
         return await pawl.wait_for(name)
 
     @pawl.function(message_order="arrival")
-    async def cancels_the_rest() -> None:
+    async def cancels_a_used_task() -> None:
         stop, go = (asyncio.create_task((wrapper if form == "wrapper" else pawl.wait_for)(name)) for name in NAMES)
         if form == "callback":
             stop.add_done_callback(lambda _: None)
@@ -282,5 +282,5 @@ def test_a_canceled_task_that_has_affected_the_code_stalls_instead_of_repeating_
         assert form != "done" or stop.done()
         await pawl.wait_for("stop")
 
-    with pytest.raises(SandboxError, match="waits for stop again"), Sandbox(cancels_the_rest) as sandbox:
-        send(sandbox, sandbox.start(cancels_the_rest), "go", "stop").result()
+    with pytest.raises(SandboxError, match="waits for stop again"), Sandbox(cancels_a_used_task) as sandbox:
+        send(sandbox, sandbox.start(cancels_a_used_task), "go", "stop").result()
