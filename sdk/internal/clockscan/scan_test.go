@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
-	"time"
+	"time" //lint:ignore ST1019 The scan must also recognize a renamed import.
 	clock "time"
 )
 
