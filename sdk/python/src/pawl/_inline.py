@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextvars
+import copy
 import inspect
 import os
 import sys
@@ -156,3 +157,10 @@ def inline_step(name: str, returns: Any = Any, **options: Unpack[_Options]) -> I
         raise TypeError(f"a worker registers steps at its start; declare the inline step {name} at module level")
     declaration: InlineStep[Any] = _declare(InlineStep(name, returns, sys._getframe(1), options))
     return declaration
+
+
+def with_ref_tag(step: InlineStep[T], tag: str) -> InlineStep[T]:
+    """Returns a copy of a step whose new calls have reference names that end with the tag."""
+    tagged = copy.copy(step)
+    tagged._ref_tag = tag
+    return tagged

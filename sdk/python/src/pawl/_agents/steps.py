@@ -3,7 +3,6 @@
 import asyncio
 import contextlib
 import contextvars
-import copy
 import functools
 import hashlib
 import re
@@ -17,7 +16,7 @@ from pawl._context import NEEDS_IN_FUNCTION, current_tool, inside_function_tool
 from pawl._duration import Duration
 from pawl._errors import Failure, PawlError, RetryAfter, StepFailed, Terminal
 from pawl._in_function import is_in_function, raise_if_canceled
-from pawl._inline import InlineStep, inline_step
+from pawl._inline import InlineStep, inline_step, with_ref_tag
 from pawl._payload import digest_value, message_of, to_json
 from pawl._replay.branches import current_branch
 from pawl._replay.event_loop import TaskBranch
@@ -206,9 +205,7 @@ async def publish(steps: AgentSteps, ref: str, deltas: Sequence[tuple[str, str]]
             await emit_delta(kind, delta)
         return {}
 
-    step = copy.copy(steps.io)
-    step._ref_tag = _TEXT_TAG
-    await call_step(step, closure, {"operation": "publish", "call": ref})
+    await call_step(with_ref_tag(steps.io, _TEXT_TAG), closure, {"operation": "publish", "call": ref})
 
 
 def warn_or_refuse(feature: str, advice: str) -> None:
