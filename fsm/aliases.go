@@ -604,6 +604,9 @@ const Forbidden = command.Forbidden
 // ForgetNotices is [command.ForgetNotices].
 type ForgetNotices = command.ForgetNotices
 
+// ForwardOnly is [command.ForwardOnly].
+const ForwardOnly = command.ForwardOnly
+
 // FunctionProtocol is [command.FunctionProtocol].
 const FunctionProtocol = command.FunctionProtocol
 
@@ -1219,6 +1222,12 @@ const RerunsCanRepeatAllLater = command.RerunsCanRepeatAllLater
 // ResetCallbacks is [command.ResetCallbacks].
 type ResetCallbacks = command.ResetCallbacks
 
+// Resolution is [command.Resolution].
+type Resolution = command.Resolution
+
+// ResolveCall is [command.ResolveCall].
+type ResolveCall = command.ResolveCall
+
 // ResolveKeys is [command.ResolveKeys].
 type ResolveKeys = command.ResolveKeys
 
@@ -1269,6 +1278,9 @@ const Rules03 = command.Rules03
 
 // Rules04 is [command.Rules04].
 const Rules04 = command.Rules04
+
+// Rules06 is [command.Rules06].
+const Rules06 = command.Rules06
 
 // RulesUnspecified is [command.RulesUnspecified].
 const RulesUnspecified = command.RulesUnspecified

@@ -86,7 +86,7 @@ var admittedRoles = map[string]string{
 		POST /api/tasks; POST /api/tasks/update-v2; POST /api/tasks/{taskId}/log; POST /api/tasks/{workflowId}/{taskRefName}/{status}
 		POST /api/queue/update/{workflowId}/{taskRefName}/{status}; POST /api/queue/update/{workflowId}/task/{taskId}/{status}`,
 	"operator developer": `
-		ExecutionService Signal PushMessage Pause Resume Terminate Cancel Compensate ResolveCompensations Restart Retry Rerun Skip Jump Upgrade SetVariables ResetCallbacks Decide Bulk
+		ExecutionService Signal PushMessage Pause Resume Terminate Cancel Compensate Resolve ResolveCompensations Restart Retry Rerun Skip Jump Upgrade SetVariables ResetCallbacks Decide Bulk
 		TaskService ResolveParked; BuildService Replay
 		HumanService Assign Escalate; QueueService Pause Resume; ScheduleService Pause Resume Run; PolicyService Open Close; EntityService Set
 		POST /api/tasks/{workflowId}/{status}/signal; POST /api/tasks/{workflowId}/{status}/signal/sync

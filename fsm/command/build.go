@@ -26,6 +26,13 @@ type RegisterBuild struct {
 
 func (c *RegisterBuild) auditTarget() string { return c.Build }
 
+func (c *RegisterBuild) feature() *Feature {
+	if slices.ContainsFunc(c.Functions, func(x BuildFunction) bool { return x.ForwardOnly }) {
+		return FeatureForwardOnly
+	}
+	return FeatureBuilds
+}
+
 func (c *RegisterBuild) fields(f *store.Codec) {
 	store.Str(f, 1, &c.Build)
 	store.List(f, 2, &c.Functions, (*BuildFunction).DeclaredFields)

@@ -116,3 +116,6 @@ var featureDispatchPause = &Feature{KeysSurviveRestores, "all queues can be paus
 var featureInlineSteps = &Feature{InlineSteps, "inline steps are unavailable until all nodes are upgraded"}
 
 var featureDomainDeclarations = &Feature{DomainsOwnDeclarations, "a registration can have a domain only after all nodes are upgraded"}
+
+// FeatureForwardOnly covers Rules06 and ResolveCall.
+var FeatureForwardOnly = &Feature{ForwardOnly, "forward-only functions are unavailable until all nodes are upgraded"}

@@ -54,6 +54,8 @@ type AdvanceFunction struct {
 	Strict, CodeOrder bool
 	// InputRejected means, with ThenFail, that the function's body has not run because its input does not fit.
 	InputRejected bool
+	// Clock is the time that the code has read after Done, or else at the beginning of its round. It may be 0.
+	Clock types.Millis
 }
 
 // HasLargeArguments reports whether EncodeDeltas would examine any call of the report.
@@ -118,6 +120,9 @@ func (c *AdvanceFunction) Delivered() uint32 {
 var featureMessageOrder = &Feature{Version19, "the code order of messages is unavailable until all nodes are upgraded"}
 
 func (c *AdvanceFunction) feature() *Feature {
+	if c.Rules == Rules06 {
+		return FeatureForwardOnly
+	}
 	if c.CodeOrder {
 		return featureMessageOrder
 	}
@@ -192,6 +197,7 @@ func (c *AdvanceFunction) fields(f *store.Codec) {
 	f.Flag(46, &c.Strict)
 	f.Flag(150, &c.InputRejected)
 	f.Flag(174, &c.CodeOrder)
+	store.Signed(f, 200, &c.Clock)
 }
 
 func (c *AdvanceFunction) validate() *Rejection {
@@ -200,8 +206,12 @@ func (c *AdvanceFunction) validate() *Rejection {
 		return BadField("calls", "at most ", Itoa(MaxAdvanceCalls), " calls and as many drops are allowed in one report")
 	case c.Then > ThenContinue:
 		return BadField("then", "is not known")
-	case c.Rules > Rules04:
-		return BadField("rules", "must be V0_3 or V0_4")
+	case c.Rules > Rules06:
+		return BadField("rules", "must be V0_3, V0_4 or V0_6")
+	case c.Rules == Rules06 && (!c.Strict || c.Protocol < FunctionProtocol):
+		return BadField("rules", "V0_6 requires strict and protocol 2")
+	case c.Clock < 0 || c.Clock > 0 && c.Rules != Rules06:
+		return BadField("clock_millis", "must not be negative, and requires the rules V0_6")
 	case size > MaxPayload:
 		return RejectTooLarge("payload", size, MaxPayload)
 	}
@@ -213,6 +223,9 @@ func (c *AdvanceFunction) validate() *Rejection {
 	for i := range c.Calls {
 		if rej := c.Calls[i].Validate(); rej != nil {
 			return rej
+		}
+		if c.Calls[i].RaiseErrors && c.Rules != Rules06 {
+			return BadField("calls.raise_errors", "requires the rules V0_6")
 		}
 		if c.Calls[i].Local && c.Then != ThenRun {
 			return BadField("calls.local", "cannot be set in a report that ends the function's lease")
@@ -337,6 +350,7 @@ const (
 	RulesUnspecified FunctionRules = iota
 	Rules03                        // a return cancels the open children, and every call without a key is new work
 	Rules04                        // a return waits for the open children, and a call that equals a dropped call is its retry
+	Rules06                        // forward-only: errors wait, and no operation deletes or repeats a call
 )
 
 // CallNote is a fact about a recorded call that a replay has found.

@@ -60,6 +60,8 @@ type Call struct {
 	MovedValue bool
 	// Own and OwnCompensation mean that the worker serves the steps Name and CompensatedBy, and does not share them.
 	Own, OwnCompensation bool
+	// RaiseErrors means that a forward-only function receives every error of the call.
+	RaiseErrors bool
 }
 
 // MayShare reports whether the input of the call is for a worker. State itself interprets the inputs of other calls.
@@ -163,6 +165,7 @@ func (c *Call) Fields(f *store.Codec) {
 	store.Num(f, 121, &c.Conflict)
 	f.Flag(160, &c.Own)
 	f.Flag(161, &c.OwnCompensation)
+	f.Flag(200, &c.RaiseErrors)
 }
 
 // Validate checks the fields of the call, and that its kind allows them.

@@ -19,6 +19,8 @@ type RegisterFunction struct {
 	Tool     *ToolDeclaration // nil leaves the declaration unchanged
 	Strict   bool
 	Domain   string // of the worker
+	// ForwardOnly means that new executions follow Rules06.
+	ForwardOnly bool
 }
 
 // DeclaresTools reports whether the function or one of its requests has a tool declaration, even a disabled one.
@@ -27,6 +29,9 @@ func (c *RegisterFunction) DeclaresTools() bool {
 }
 
 func (c *RegisterFunction) feature() *Feature {
+	if c.ForwardOnly {
+		return FeatureForwardOnly
+	}
 	if c.Domain != "" {
 		return featureDomainDeclarations
 	}
@@ -51,12 +56,15 @@ func (c *RegisterFunction) fields(f *store.Codec) {
 	store.Optional(f, 90, &c.Tool, (*ToolDeclaration).Fields)
 	f.Flag(150, &c.Strict)
 	store.Str(f, 160, &c.Domain)
+	f.Flag(200, &c.ForwardOnly)
 }
 
 func (c *RegisterFunction) validate() *Rejection {
 	switch {
 	case c.Version < 1:
 		return BadField("version", "must be 1 or above")
+	case c.ForwardOnly && !c.Strict:
+		return BadField("forward_only", "requires strict")
 	case len(c.Name) > maxFunctionName:
 		return BadField("name", "has ", Itoa(int64(len(c.Name))), " bytes; at most ", Itoa(int64(maxFunctionName)), " are allowed")
 	}

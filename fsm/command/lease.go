@@ -39,6 +39,8 @@ type Leased struct {
 	Index          uint64       // of the entry that gave it
 	// Replay is set for a function that has recorded calls.
 	Replay bool
+	// Rules are those of a function's execution, unless its first report selects them.
+	Rules FunctionRules
 	// Step is set for a task of type $step, whose output follows the payload convention of the SDKs.
 	Step bool
 	// Wants names secrets and variables that the worker is to be told; Told is what

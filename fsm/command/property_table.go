@@ -125,8 +125,9 @@ var Table = [...]Declaration{
 	161: {empty[DeleteEntity], FeatureInteraction, urgent, NoGrowth, NoTasks, NotMasked, Audit{OfTarget, "entity.delete"}},
 
 	170: {empty[ResolveParked], FeatureRepairs, urgent, FinishesWork, NoTasks, NotMasked, Audit{OfTarget, ActionByFields}},
+	171: {empty[ResolveCall], FeatureForwardOnly, urgent, FinishesWork, NoTasks, NotMasked, Audit{OfExecution, "execution.resolve"}},
 
-	180: {empty[RegisterBuild], FeatureBuilds, normal, AddsMetadata, NoTasks, NotMasked, Audit{OfTarget, "build.register"}},
+	180: {empty[RegisterBuild], FeatureByFields, normal, AddsMetadata, NoTasks, NotMasked, Audit{OfTarget, "build.register"}},
 	181: {empty[PromoteBuild], FeatureBuilds, urgent, AddsMetadata, NoTasks, NotMasked, Audit{OfTarget, "build.promote"}},
 	182: {empty[DeleteBuild], FeatureBuilds, normal, NoGrowth, NoTasks, NotMasked, Audit{OfTarget, "build.delete"}},
 	183: {empty[SetBuildWaker], FeatureBuilds, urgent, NoGrowth, NoTasks, NotMasked, Audit{OfTarget, "build.wake"}},

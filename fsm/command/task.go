@@ -48,6 +48,7 @@ type FailTask struct {
 	// RetryAfter pauses the task's keys under policies that have RetryAfter.
 	RetryAfter types.Millis
 	// Neutral keeps the failure out of circuit breakers, because it says nothing about the health of the provider.
+	// With Terminal, it marks an input or a result that the server has refused.
 	Neutral bool
 	// CodeMismatch stalls a function or its call without using a retry. For any other task, it means Terminal.
 	CodeMismatch bool

@@ -172,3 +172,6 @@ const DomainsOwnDeclarations = Version18
 // Repairs is the State version from which calls record their branch, steps have keys, calls can be parked, and each
 // repair has a plan.
 const Repairs = Version18
+
+// ForwardOnly is the State version from which a function can follow Rules06.
+const ForwardOnly = Version19

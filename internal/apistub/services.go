@@ -1230,6 +1230,7 @@ const (
 	ExecutionServiceResolveCompensationsProcedure = "/pawl.api.v1.ExecutionService/ResolveCompensations"
 	ExecutionServiceRestartProcedure              = "/pawl.api.v1.ExecutionService/Restart"
 	ExecutionServiceRetryProcedure                = "/pawl.api.v1.ExecutionService/Retry"
+	ExecutionServiceResolveProcedure              = "/pawl.api.v1.ExecutionService/Resolve"
 	ExecutionServiceRerunProcedure                = "/pawl.api.v1.ExecutionService/Rerun"
 	ExecutionServiceSkipProcedure                 = "/pawl.api.v1.ExecutionService/Skip"
 	ExecutionServiceJumpProcedure                 = "/pawl.api.v1.ExecutionService/Jump"
@@ -1268,6 +1269,7 @@ func NewExecutionServiceClient(httpClient connect.HTTPClient, baseURL string, op
 		rpcResolveCompensations: b.unary("ResolveCompensations", connect.IdempotencyUnknown, (*v1.ResolveCompensationsResponse)(nil)),
 		rpcRestart:              b.unary("Restart", connect.IdempotencyUnknown, (*v1.RestartExecutionResponse)(nil)),
 		rpcRetry:                b.unary("Retry", connect.IdempotencyUnknown, (*v1.RetryExecutionResponse)(nil)),
+		rpcResolve:              b.unary("Resolve", connect.IdempotencyUnknown, (*v1.ResolveCallResponse)(nil)),
 		rpcRerun:                b.unary("Rerun", connect.IdempotencyUnknown, (*v1.RerunExecutionResponse)(nil)),
 		rpcSkip:                 b.unary("Skip", connect.IdempotencyUnknown, (*v1.SkipExecutionResponse)(nil)),
 		rpcJump:                 b.unary("Jump", connect.IdempotencyUnknown, (*v1.JumpExecutionResponse)(nil)),
@@ -1304,6 +1306,7 @@ type executionServiceClient struct {
 	rpcResolveCompensations unaryClient
 	rpcRestart              unaryClient
 	rpcRetry                unaryClient
+	rpcResolve              unaryClient
 	rpcRerun                unaryClient
 	rpcSkip                 unaryClient
 	rpcJump                 unaryClient
@@ -1427,6 +1430,12 @@ func (c *executionServiceClient) Retry(ctx context.Context, req *v1.RetryExecuti
 	return typed, err
 }
 
+func (c *executionServiceClient) Resolve(ctx context.Context, req *v1.ResolveCallRequest) (*v1.ResolveCallResponse, error) {
+	res, err := c.rpcResolve.call(ctx, req)
+	typed, _ := res.(*v1.ResolveCallResponse)
+	return typed, err
+}
+
 func (c *executionServiceClient) Rerun(ctx context.Context, req *v1.RerunExecutionRequest) (*v1.RerunExecutionResponse, error) {
 	res, err := c.rpcRerun.call(ctx, req)
 	typed, _ := res.(*v1.RerunExecutionResponse)
@@ -1524,6 +1533,7 @@ type ExecutionServiceHandler interface {
 	ResolveCompensations(context.Context, *v1.ResolveCompensationsRequest) (*v1.ResolveCompensationsResponse, error)
 	Restart(context.Context, *v1.RestartExecutionRequest) (*v1.RestartExecutionResponse, error)
 	Retry(context.Context, *v1.RetryExecutionRequest) (*v1.RetryExecutionResponse, error)
+	Resolve(context.Context, *v1.ResolveCallRequest) (*v1.ResolveCallResponse, error)
 	Rerun(context.Context, *v1.RerunExecutionRequest) (*v1.RerunExecutionResponse, error)
 	Skip(context.Context, *v1.SkipExecutionRequest) (*v1.SkipExecutionResponse, error)
 	Jump(context.Context, *v1.JumpExecutionRequest) (*v1.JumpExecutionResponse, error)
@@ -1592,6 +1602,9 @@ func NewExecutionServiceHandler(service ExecutionServiceHandler, options ...conn
 	})
 	h.addUnary("Retry", connect.IdempotencyUnknown, (*v1.RetryExecutionRequest)(nil), func(ctx context.Context, req proto.Message) (proto.Message, error) {
 		return service.Retry(ctx, req.(*v1.RetryExecutionRequest))
+	})
+	h.addUnary("Resolve", connect.IdempotencyUnknown, (*v1.ResolveCallRequest)(nil), func(ctx context.Context, req proto.Message) (proto.Message, error) {
+		return service.Resolve(ctx, req.(*v1.ResolveCallRequest))
 	})
 	h.addUnary("Rerun", connect.IdempotencyUnknown, (*v1.RerunExecutionRequest)(nil), func(ctx context.Context, req proto.Message) (proto.Message, error) {
 		return service.Rerun(ctx, req.(*v1.RerunExecutionRequest))
@@ -1710,6 +1723,10 @@ func (UnimplementedExecutionServiceHandler) Restart(context.Context, *v1.Restart
 
 func (UnimplementedExecutionServiceHandler) Retry(context.Context, *v1.RetryExecutionRequest) (*v1.RetryExecutionResponse, error) {
 	return nil, unimplemented("pawl.api.v1.ExecutionService.Retry")
+}
+
+func (UnimplementedExecutionServiceHandler) Resolve(context.Context, *v1.ResolveCallRequest) (*v1.ResolveCallResponse, error) {
+	return nil, unimplemented("pawl.api.v1.ExecutionService.Resolve")
 }
 
 func (UnimplementedExecutionServiceHandler) Rerun(context.Context, *v1.RerunExecutionRequest) (*v1.RerunExecutionResponse, error) {

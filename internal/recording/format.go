@@ -27,7 +27,8 @@ type File struct {
 	Execution     Execution       `json:"execution"`
 	Definition    json.RawMessage `json:"definition"`
 	Entries       uint32          `json:"entries"`
-	Rules         string          `json:"rules,omitempty"` // "0.3" or "0.4", once a function has reported
+	Rules         string          `json:"rules,omitempty"` // "0.3", "0.4" or "0.6", once a function has reported
+	BeganMillis   int64           `json:"beganMillis,omitempty"`
 	Calls         []Call          `json:"calls"`
 	Attempts      []Attempt       `json:"attempts"`
 	Unread        []Message       `json:"unread"`
@@ -97,6 +98,8 @@ type Call struct {
 	Arrival          uint32          `json:"arrival,omitempty"`
 	DeliverAt        uint32          `json:"deliverAt,omitempty"`
 	Overtaken        bool            `json:"overtaken,omitempty"`
+	EndedMillis      int64           `json:"endedMillis,omitempty"`
+	ClockMillis      int64           `json:"clockMillis,omitempty"`
 	Request          string          `json:"request,omitempty"`
 	Input            json.RawMessage `json:"input,omitempty"`
 	Output           json.RawMessage `json:"output,omitempty"`

@@ -108,6 +108,9 @@ func (e *encoder) execution(r *fsm.Recording) {
 		e.member("rules", "0.3")
 	case fsm.Rules04:
 		e.member("rules", "0.4")
+	case fsm.Rules06:
+		e.member("rules", "0.6")
+		e.member("beganMillis", int64(r.Began))
 	}
 	e.array("calls", func() { r.Calls()(e.call) })
 	e.array("attempts", func() { r.Attempts()(e.attempt) })
@@ -133,6 +136,7 @@ func (e *encoder) call(x fsm.RecordingCall) bool {
 		Cleanup: c.Cleanup, Unvalidated: c.Unvalidated, Request: idText(c.Request),
 		Strict: c.Strict, UnknownOutcome: c.UnknownOutcome, Refused: c.Refused, Retried: c.Retried, AfterFailure: c.AfterFailure, Handler: c.Handler,
 		Held: c.Held, Undecided: c.Undecided, SameAs: c.SameAs, Arrival: c.Arrival, DeliverAt: c.DeliverAt, Overtaken: c.Overtaken,
+		EndedMillis: int64(c.Ended), ClockMillis: int64(c.Clock),
 		Input: e.payload(x.Input), Output: e.payload(x.Output),
 	}
 	for _, level := range c.Branch {

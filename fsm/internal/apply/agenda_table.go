@@ -90,6 +90,8 @@ func doSweep(s *state.State, e *state.Execution, i state.Item) (again bool) {
 	switch i.Kind {
 	case function.ItemFlushOutbox:
 		return function.FlushOutbox(s, e, i)
+	case function.ItemContinueStalled, function.ItemReleaseRepeats:
+		return function.ContinueStalled(s, e, i)
 	case state.ItemRevive:
 		return repair.ReviveMore(s, e, i)
 	case state.ItemRetry:

@@ -238,6 +238,8 @@ func DoCommand(s *state.State, b command.Body) (command.Result, *command.Rejecti
 		return function.SetEntity(s, c)
 	case *command.DeleteEntity:
 		return function.DeleteEntity(s, c)
+	case *command.ResolveCall:
+		return function.ResolveCall(s, c)
 	case *command.ResolveParked:
 		return function.ResolveParked(s, c)
 	case *command.RegisterBuild:

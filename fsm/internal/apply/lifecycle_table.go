@@ -33,6 +33,7 @@ var LifecycleTable = [state.OpCount][]state.LifecycleRule{
 		{FeatDefaults, update(flow.FillDefaults)},
 		{core, update(repair.ReplaceInput)},
 		{FeatBuilds, check(build.PinNewExecution)},
+		{FeatFunctions, update(function.SelectRules)},
 		{FeatTracing, update(flow.SampleStart)},
 		{core, update(flow.InsertExecution)},
 		{FeatEntities, update(flow.QueueMethodCall)},
@@ -52,6 +53,7 @@ var LifecycleTable = [state.OpCount][]state.LifecycleRule{
 		{FeatDefaults, update(flow.FillDefaults)},
 		{core, update(repair.ReplaceInput)},
 		{FeatBuilds, check(build.PinNewExecution)},
+		{FeatFunctions, update(function.SelectRules)},
 		{FeatTracing, update(flow.SampleStart)},
 		{core, update(flow.InsertExecution)},
 		{FeatEntities, update(flow.QueueMethodCall)},
@@ -105,6 +107,7 @@ var LifecycleTable = [state.OpCount][]state.LifecycleRule{
 	},
 	state.OpRetry: {
 		{core, check(flow.FindIdle)},
+		{FeatFunctions, check(repair.ContinueForwardOnly)},
 		{FeatCompensations, check(flow.RefuseCompensated)},
 		{core, check(repair.CheckRetriable)},
 		{FeatChildren, check(repair.SelectFailedChild)},
@@ -127,6 +130,7 @@ var LifecycleTable = [state.OpCount][]state.LifecycleRule{
 		{FeatTracing, unaffected(keepsTrace)},
 	},
 	state.OpRerun: {
+		{FeatFunctions, check(repair.RefuseForwardOnly)},
 		{FeatRequests | FeatFailureWorkflows, check(repair.FindFinished)},
 		{FeatChildren, check(repair.FindRerunTask)},
 		{FeatBuilds, check(build.RefuseDeleted)},
@@ -157,6 +161,7 @@ var LifecycleTable = [state.OpCount][]state.LifecycleRule{
 		{FeatStreams, unaffected(keepsStream)},
 	},
 	state.OpRestart: {
+		{FeatFunctions, check(repair.RefuseForwardOnly)},
 		{FeatRequests | FeatFailureWorkflows, check(repair.FindFinished)},
 		{core, check(repair.CheckRestartable)},
 		{core, update(flow.MakeMutable)},
@@ -181,6 +186,7 @@ var LifecycleTable = [state.OpCount][]state.LifecycleRule{
 	},
 	state.OpUpgrade: {
 		{core, check(flow.FindIdle)},
+		{FeatFunctions, check(repair.RefuseForwardData)},
 		{FeatBuilds, check(repair.UpgradeBuildOnly)},
 		{FeatCompensations | FeatDelays | FeatLimits, check(repair.CheckUpgradable)},
 		{core, check(repair.FindUpgradeVersion)},
@@ -246,16 +252,18 @@ var LifecycleTable = [state.OpCount][]state.LifecycleRule{
 		{FeatTracing, unaffected(keepsTrace)},
 	},
 	state.OpSetVariables: {
+		{FeatFunctions, check(repair.RefuseForwardOnly)},
 		{core, check(flow.FindIdle)},
 		{FeatMasks, check(repair.KeepHiddenValues)},
 		{core, check(flow.MergeVariables)},
 		{FeatSchemas | FeatDefaults, unaffected(usedAsGiven)},
-		{FeatFunctions | FeatChildren | FeatCompensations | FeatEntities | FeatRequests | FeatStreams | FeatTracing, unaffected("no task starts or ends")},
+		{FeatChildren | FeatCompensations | FeatEntities | FeatRequests | FeatStreams | FeatTracing, unaffected("no task starts or ends")},
 		{FeatSignals, unaffected(keepsMessages)},
 		{FeatKeys | FeatLimits | FeatDelays | FeatFailureWorkflows | FeatSchedules, unaffected(staysOpen)},
 		{FeatBuilds, unaffected(keepsBuilds)},
 	},
 	state.OpCompensate: {
+		{FeatFunctions, check(repair.RefuseForwardOnly)},
 		{FeatRequests | FeatFailureWorkflows, check(repair.FindCompensable)},
 		{core, update(flow.MakeMutable)},
 		{FeatCompensations, updateExecution(flow.AdoptFailedCompensations)},

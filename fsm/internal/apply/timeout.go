@@ -55,7 +55,7 @@ func fireTask(s *state.State, id types.TaskID) {
 func timeOut(s *state.State, e *state.Execution, t *state.Task, n *def.Node, what dispatch.DeadlineKind) {
 	tt := build.TypeOfTask(s, t, n)
 	reason := dispatch.TimeOutReason(s, t, n, tt, what)
-	if (what == dispatch.DueResponse || what == dispatch.DueShortLease) && flow.OutlastsRetries(s, e, t) {
+	if (what == dispatch.DueResponse || what == dispatch.DueShortLease || e.ForwardOnly() && what != dispatch.DueTotal) && flow.OutlastsRetries(s, e, t) {
 		flow.RequeueStalled(s, e, t, state.Report{Reason: reason}, false)
 		return
 	}
@@ -68,7 +68,7 @@ func timeOut(s *state.State, e *state.Execution, t *state.Task, n *def.Node, wha
 	}
 	flow.EmitTask(s, command.TaskTimedOut, t)
 	ends := what != dispatch.DueResponse && what != dispatch.DueShortLease && what != dispatch.DueLease && what != dispatch.DueAnswer && what != dispatch.DueProgress && tt.TimeoutPolicy == def.TimeOutWorkflow
-	ends = ends && (n.Called == 0 || tt.EndsFunction()) && !r.E.Compensating()
+	ends = ends && (n.Called == 0 || tt.EndsFunction()) && !r.E.Compensating() && !r.E.ForwardOnly()
 	flow.TimeOutChild(s, r.E, t, reason, ends && !s.HasCompensations(r.E) && !function.StopsBeforeEnd(s, r.E) && !flow.Drains(s, r.E))
 	if ends {
 		r.E.FailedTask = t.ID.Serial

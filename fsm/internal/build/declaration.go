@@ -76,3 +76,14 @@ func TypeOfTask(s *state.State, t *state.Task, n *def.Node) *def.TaskType {
 	}
 	return state.DefaultType(n)
 }
+
+// DeclaresForwardOnly reports whether the code that will run a new function is registered as forward-only.
+func DeclaresForwardOnly(s *state.State, e *state.Execution) bool {
+	p := s.PlanOf(e)
+	if build := e.Build(); !UsesPlainQueues(build) {
+		x := CodeOf(s, build).Function(p.Name, p.Version)
+		return x != nil && x.ForwardOnly
+	}
+	d, ok := s.Definitions.Get(state.DefinitionKey{Name: p.Name, Version: p.Version})
+	return ok && d.ForwardOnly
+}

@@ -18,6 +18,7 @@ func RegisterFunction(s *state.State, c *command.RegisterFunction) (command.Resu
 	}
 	c, _ = RestrictToDomain(s, c)
 	registerStrictness(s, c)
+	registerRules(s, c)
 	if c.Domain == "" {
 		notePlainRegistration(s, c)
 	}
@@ -101,5 +102,14 @@ func SetTriggers(s *state.State, c *command.SetTriggers) (command.Result, *comma
 func registerStrictness(s *state.State, c *command.RegisterFunction) {
 	if d, ok := build.LookupDefinition(s, c.Name, c.Version); ok && d.Strict != c.Strict {
 		s.Definitions.Mut(d).Strict = c.Strict
+	}
+}
+
+// registerRules stores the rules for new executions. A client may have older or newer code than the workers, so it can
+// select the forward-only rules only until a worker has registered the function.
+func registerRules(s *state.State, c *command.RegisterFunction) {
+	d, ok := build.LookupDefinition(s, c.Name, c.Version)
+	if ok && d.ForwardOnly != c.ForwardOnly && !definitionIsOutside(d, c.Domain) && (c.Protocol != 0 || d.Unclaimed && c.ForwardOnly) {
+		s.Definitions.Mut(d).ForwardOnly = c.ForwardOnly
 	}
 }

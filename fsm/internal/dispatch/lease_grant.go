@@ -35,6 +35,7 @@ func grant(s *state.State, e *state.Execution, t *state.Task, o command.Offer) {
 		Worker: o.Worker, Input: s.FullInput(e.ID, state.InputOfTask(e, t, n)).Bytes(), Scheduled: t.Scheduled,
 		ResponseMillis: silence, Hints: hints, Index: s.Index, Wants: tt.RuntimeMetadata,
 		Schema: registry.EnforcedSchema(s, tt.InputSchema), Replay: e.IsFunctionTask(t) && (NeedsReplay(s, e) || e.Function.MustReadRules()),
+		Rules:          leasedRules(e, t),
 		CompensatedKey: compensatedKey(s, e, t), Inline: s.IsInlineStep(e, t),
 		Step: n.Type == def.StepType, Key: IdempotencyKey(s, t), Context: stream.LeaseContext(s, e, t),
 		ValueSeed: ValueSeed(s, e, t), Checkpoint: t.Progress().Checkpoint.Given(), RequestContext: e.RequestContext(),
@@ -97,6 +98,13 @@ func othersWait(s *state.State, t *state.Task) bool {
 		}
 	}
 	return false
+}
+
+func leasedRules(e *state.Execution, t *state.Task) command.FunctionRules {
+	if !e.IsFunctionTask(t) {
+		return command.RulesUnspecified
+	}
+	return e.Function.Rules
 }
 
 // NeedsReplay reports whether the worker must read the recorded calls before it runs the function.

@@ -105,6 +105,11 @@ func RetryDelay(s *state.State, e *state.Execution, old *state.Task, next types.
 	return def.RetryDelay(tt, RetriesUsed(s, e, old)), DrawJitter(next, tt.BackoffJitter)
 }
 
+// RequestedDelay returns the seconds that remain of the Retry-After of a forward-only function's call, or 0.
+func RequestedDelay(s *state.State, e *state.Execution, t *state.Task) int64 {
+	return int64(max(0, s.OptionsOfTask(e, t).Forward.NotBefore-s.Now)+999) / 1000
+}
+
 // DrawJitter spreads further attempts over 0 to n milliseconds, the same on every node.
 func DrawJitter(id types.TaskID, n int32) types.Millis {
 	if n <= 0 {
@@ -139,7 +144,7 @@ func shortenRetryDelay(s *state.State, e *state.Execution, t *state.Task, tt *de
 		return
 	}
 	delay, jitter := RetryDelay(s, e, old, t.ID, tt)
-	ready := max(s.Now, command.AddSeconds(t.Scheduled, delay)+jitter)
+	ready := max(command.AddSeconds(s.Now, RequestedDelay(s, e, t)), command.AddSeconds(t.Scheduled, delay)+jitter)
 	if ready >= t.Ready {
 		return
 	}

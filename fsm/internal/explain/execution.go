@@ -213,13 +213,19 @@ func (x *Explainer) Notes(e *state.Execution) {
 		if e.Function != nil {
 			next = "The function receives each of these signals when it waits for that name."
 		}
-		if e.Status.Terminal() {
+		if e.Status.Terminal() && e.ForwardOnly() {
+			next = "A new execution does not receive them."
+		} else if e.Status.Terminal() {
 			next = "Unread messages are kept for a retry, restart or rerun."
 		}
 		x.add(Reason{Kind: WhyUnreadMessages, Count: n, Text: command.Join("The execution has ", state.Plural(n, "unread message", "unread messages"), ". ", next)})
 	}
 	x.keptSignals(e)
-	x.unknownOutcomes(e)
+	if e.ForwardOnly() {
+		x.forwardNotes(e)
+	} else {
+		x.unknownOutcomes(e)
+	}
 	if e.Function != nil && e.Canceled() {
 		x.say(WhyCanceling, "The execution was canceled. It ends after its running steps and its compensations.")
 	} else if e.HasDeferredCancel() && !e.Canceling() {

@@ -39,7 +39,7 @@ func (x *Explainer) add(r Reason) {
 	}
 	r.Task, r.Ref, r.Depth = x.at, x.ref, x.depth
 	limit := command.MaxReason
-	if r.Kind == WhyStalled || r.Kind == WhyNoWorker || r.Kind == WhyBehind {
+	if r.Kind == WhyStalled || r.Remedy != nil || r.Kind == WhyRemainingEffects || r.Kind == WhyNoWorker || r.Kind == WhyBehind {
 		limit = MaxText
 	}
 	r.Text = command.TruncateTo(r.Text, limit)

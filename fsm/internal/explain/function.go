@@ -149,6 +149,8 @@ func (x *Explainer) request(e *state.Execution, t *state.Task) {
 func (x *Explainer) stalled(e *state.Execution, t *state.Task) (inBackoff bool) {
 	count := t.Stalls()
 	switch {
+	case e.ForwardOnly() && x.S.Stalled.Has(t.ID):
+		return x.forwardStall(e, t)
 	case t.IsParkedCall():
 		x.parkedCall(e, t)
 		return true

@@ -137,6 +137,8 @@ func holderStatus(s *state.State, holder *state.Execution) string {
 	switch _, stalled := s.StalledTask(holder); {
 	case holder.Status == types.Paused:
 		return " and is paused; resume or terminate it"
+	case stalled && holder.ForwardOnly():
+		return " and is stalled"
 	case s.ParkedCallCount(holder) > 0:
 		return " and has a parked call; see `pawl task parked list`"
 	case stalled:

@@ -30,6 +30,8 @@ type Reason struct {
 	// Caller and Function identify the function whose workers must run a queued own step.
 	Caller   command.CallerID
 	Function string
+	// Remedy is set for a stall or an unknown outcome of a forward-only execution.
+	Remedy *Remedy
 }
 
 // IsLastingStall reports whether r describes a stall that probably needs a deployment or an operator. After any other
@@ -76,11 +78,12 @@ const (
 	WhyCompensating = "compensating"
 
 	// These are notes about an execution; it does not wait for them.
-	WhyUnreadMessages  = "unread_messages"  // it has messages that no task has read
-	WhyFailureWorkflow = "failure_workflow" // its failure workflow was started, or could not be
-	WhyCanceling       = "canceling"        // it is a function that was asked to stop
-	WhyKeptSignals     = "kept_signals"     // it has signals for WAIT steps that have not started
-	WhyUnknownOutcome  = "unknown_outcome"  // it has continued with new input while a call had an unknown outcome
+	WhyUnreadMessages   = "unread_messages"   // it has messages that no task has read
+	WhyFailureWorkflow  = "failure_workflow"  // its failure workflow was started, or could not be
+	WhyCanceling        = "canceling"         // it is a function that was asked to stop
+	WhyKeptSignals      = "kept_signals"      // it has signals for WAIT steps that have not started
+	WhyUnknownOutcome   = "unknown_outcome"   // it has continued with new input while a call had an unknown outcome
+	WhyRemainingEffects = "remaining_effects" // it is forward-only, and has ended without success
 )
 
 // The kinds of reasons for requests and callbacks.

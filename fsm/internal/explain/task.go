@@ -108,7 +108,9 @@ func (x *Explainer) delayed(t *state.Task) {
 		r.Queue = q.Name
 	}
 	r.Text = command.Join(r.Text, x.in(t.Ready), ".")
-	if t.InRetryDelay() {
+	if t.InRetryDelay() && x.S.ExecOf(t).ForwardOnly() {
+		r.Text = command.Join(r.Text, " `pawl execution retry ", t.ID.Exec.String(), "` ends the delay. Last error: ", t.Reason)
+	} else if t.InRetryDelay() {
 		r.Text = command.Join(r.Text, " `pawl execution retry-now` ends the delay.")
 	}
 	x.add(r)

@@ -192,6 +192,7 @@ func shownChild(p *def.Plan, dynamic, domains []byte, a *state.ChildArgs, strate
 // AwaitChild starts a task of e that waits for its child c.
 func AwaitChild(s *state.State, e *state.Execution, t *state.Task, c *state.Execution) {
 	t = s.Tasks.Mut(t)
+	s.ClearStall(t)
 	t.Child = c.ID
 	t.Status, t.Start = types.TaskStatusInProgress, s.Now
 	if !e.IsCall(t) { // a function gets exactly the child's output
@@ -318,6 +319,7 @@ func joinExecution(s *state.State, r *state.Run, t *state.Task, args *state.Chil
 	if !r.E.IsCall(t) { // a function gets exactly the execution's output
 		t.Input, t.Output = state.RawData(args.Shown), state.RawData(childOutput(x.ID))
 	}
+	s.ClearStall(t)
 	t.Child, t.Status, t.Start = x.ID, types.TaskStatusInProgress, s.Now
 	InheritStrictCalls(s, r.E, t, x)
 	s.Waits.Put(t.ID, state.None{})

@@ -91,7 +91,7 @@ func ResumesAutomatically(s *state.State, e *state.Execution, t *state.Task) (*s
 // previousChild returns the child that an earlier attempt has left for t to resume. It skips the attempts that ended
 // during their retry delay. input is that of t, which a JSON workflow evaluates again; other input is other work.
 func previousChild(s *state.State, e *state.Execution, t *state.Task, input []byte) (*state.Execution, bool) {
-	for n := 0; n < state.MaxRetryScan && t.RetriedOf != 0 && s.Since(state.RetriesResumeChildren); n++ {
+	for n := 0; n < state.MaxRetryScan && t.RetriedOf != 0 && s.Since(state.RetriesResumeChildren) && !e.ForwardOnly(); n++ {
 		var ok bool
 		if t, ok = s.Tasks.Get(types.TaskID{Exec: e.ID, Serial: t.RetriedOf}); !ok {
 			break
@@ -192,7 +192,7 @@ func inheritIdentity(s *state.State, e *state.Execution, t *state.Task, x *state
 
 // failForLostChild fails an attempt of a strict function if the child of an earlier attempt was deleted, and reports whether it did.
 func failForLostChild(s *state.State, r *state.Run, t *state.Task) bool {
-	if !r.E.IsStrictFunction() || s.IsUndoTask(r.E, t) || !s.Since(state.ReplacementsAreGuarded) {
+	if !r.E.IsStrictFunction() || r.E.ForwardOnly() || s.IsUndoTask(r.E, t) || !s.Since(state.ReplacementsAreGuarded) {
 		return false
 	}
 	before := AttemptWithChild(s, r.E, t)

@@ -22,7 +22,7 @@ import (
 // AdmitCompensation rejects a new call whose compensation cannot be recorded.
 func AdmitCompensation(s *state.State, e *state.Execution, c *command.Call) *command.Rejection {
 	if c.Replaces != "" {
-		if t, ok := s.LatestOf(e, c.Replaces); !ok || !e.IsCall(t) || s.CallOf(t).Call.CompensatedBy == "" {
+		if t, ok := s.LatestOf(e, c.Replaces); !ok || !e.IsCall(t) || s.CallOf(t).Call.CompensatedBy == "" && !e.ForwardOnly() {
 			return command.BadField("calls.replaces", "execution ", e.ID.String(), " has no call ", command.Quote(c.Replaces), " that declares a compensation")
 		}
 	}
@@ -172,12 +172,17 @@ func recordChildCompensation(s *state.State, e *state.Execution, t *state.Task) 
 	if !ok || !needsUndoRow(s, t, child) {
 		return
 	}
-	f := s.CallOf(t)
-	AddCallCompensation(s, e, t, state.CompensationCall{Name: f.Call.CompensatedBy, Digest: f.Call.Digest, Source: f.ID.Serial, Key: dispatch.IdempotencyKey(s, t).String(), Child: true})
+	AddChildCompensation(s, e, t)
 	if child.Gone {
 		return
 	}
 	ChangeOptions(s, s.Executions.Mut(s.Changing(child)), func(o *state.StartOptions) { o.UndoRow, o.UndoPending = e.Saga.Last, child.Status != types.Completed })
+}
+
+// AddChildCompensation records the compensation that the CHILD call of t declares.
+func AddChildCompensation(s *state.State, e *state.Execution, t *state.Task) {
+	f := s.CallOf(t)
+	AddCallCompensation(s, e, t, state.CompensationCall{Name: f.Call.CompensatedBy, Digest: f.Call.Digest, Source: f.ID.Serial, Key: dispatch.IdempotencyKey(s, t).String(), Child: true})
 }
 
 // MarkCompensable marks the new child of a call that declares a compensation.
@@ -189,7 +194,7 @@ func MarkCompensable(s *state.State, e *state.Execution, t *state.Task, child *s
 
 // RefuseCompensableChild rejects running such a child again without its parent, which would not undo the new effect.
 func RefuseCompensableChild(s *state.State, e *state.Execution) *command.Rejection {
-	if !e.Options().Compensable || s.ParentOf(e) == nil {
+	if !e.Options().Compensable || s.ParentOf(e) == nil || ParkedCallFor(s, e) != nil {
 		return nil
 	}
 	return command.Reject(command.Conflict, "cannot run child ", e.ID.String(), " again by itself, because its parent could not compensate it; retry or rerun the parent ", e.Parent.Exec.String())

@@ -78,6 +78,9 @@ func RefusedByAncestor(s *state.State, e *state.Execution) *command.Rejection {
 	const operation = "continue a child"
 	function := e.Function != nil // Conductor lets the replaced children of JSON workflows run
 	for p := s.ParentOf(e); p != nil && s.Since(state.UndoneWorkIsGuarded); e, p = p, s.ParentOf(p) {
+		if p.ForwardOnly() {
+			return refusedByForwardParent(s, e, p)
+		}
 		if function = function || p.Function != nil; function {
 			if rej := refuseReplacedChild(s, e, p); rej != nil {
 				return rej

@@ -22,7 +22,7 @@ const EarlierRoundsNeedAChoice = command.Version18
 
 // RefuseUndecidedRound stalls a strict function that would hold compensations.
 func RefuseUndecidedRound(s *state.State, e *state.Execution, c *command.AdvanceFunction) *command.Rejection {
-	if !c.Strict || c.OnContinue != command.HoldCompensations || s.PendingCompensations(e) == 0 {
+	if !c.Strict || c.Rules == command.Rules06 || c.OnContinue != command.HoldCompensations || s.PendingCompensations(e) == 0 {
 		return nil
 	}
 	return command.Reject(command.Conflict, "a strict function with compensations needs the option on_continue (onContinue in TypeScript, OnContinue in Go) ",

@@ -163,7 +163,7 @@ func mustParkCall(s *state.State, e *state.Execution, t *state.Task, n *def.Node
 	if role := t.ParkingRole(); role != state.NoParking {
 		return role == state.UnusableResult
 	}
-	return tt.Park && s.Since(state.CallsCanBeParked) && e.IsCall(t) && RunsOnWorker(t, n) &&
+	return tt.Park && !e.ForwardOnly() && s.Since(state.CallsCanBeParked) && e.IsCall(t) && RunsOnWorker(t, n) &&
 		(t.Status.Retriable() || t.RefusedByBreaker()) && !s.Interruptible(e, t)
 }
 

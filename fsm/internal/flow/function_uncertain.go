@@ -13,7 +13,7 @@ import (
 // MarkUncertain counts and lists the call of t, unless it already has this flag. The caller may change e.
 func MarkUncertain(s *state.State, e *state.Execution, t *state.Task, kind state.Uncertainty) {
 	f := s.CallOf(t)
-	if f.Call.IsUncertain(kind) || !s.Since(state.UncertainCallsAreListed) {
+	if f.Call.IsUncertain(kind) || f.Call.Options().Forward.Verdict != 0 || !s.Since(state.UncertainCallsAreListed) {
 		return
 	}
 	s.Fragments.Mut(f).Call.Uncertain |= 1 << kind
@@ -40,15 +40,20 @@ func ListUncertain(s *state.State, e *state.Execution, calls ...state.UncertainC
 	StoreUncertain(s, e, u)
 }
 
-// clearUnknownOutcome reverts MarkUncertain for a call whose outcome is now known. The caller may change e.
-func clearUnknownOutcome(s *state.State, e *state.Execution, f *state.Fragment) {
+// ClearUnknownOutcome reverts MarkUncertain for a call whose outcome is now known. The caller may change e.
+func ClearUnknownOutcome(s *state.State, e *state.Execution, f *state.Fragment) {
 	if !f.Call.IsUncertain(state.UnknownOutcome) {
 		return
 	}
 	s.Fragments.Mut(f).Call.Uncertain &^= 1 << state.UnknownOutcome
+	UnlistUnknownOutcome(s, e, f.ID.Serial)
+}
+
+// UnlistUnknownOutcome removes a call from the count and the list of unknown outcomes. The caller may change e.
+func UnlistUnknownOutcome(s *state.State, e *state.Execution, call uint32) {
 	u := e.UncertainCalls()
 	u.UnknownOutcomes--
-	u.Newest = slices.DeleteFunc(slices.Clone(u.Newest), func(c state.UncertainCall) bool { return c.Kind == state.UnknownOutcome && c.ID == f.ID.Serial })
+	u.Newest = slices.DeleteFunc(slices.Clone(u.Newest), func(c state.UncertainCall) bool { return c.Kind == state.UnknownOutcome && c.ID == call })
 	StoreUncertain(s, e, u)
 }
 
@@ -73,11 +78,11 @@ func NoteOutcome(s *state.State, e *state.Execution, t *state.Task, delivered bo
 	case !f.Call.Kind.HasEffect() || f.Call.Compensation || f.Call.Repeat().Prevented():
 	case succeeded:
 		for _, other := range callsSharingWork(s, e, f) {
-			clearUnknownOutcome(s, e, other)
+			ClearUnknownOutcome(s, e, other)
 		}
 	case t.Status == types.TaskStatusFailedTerminal && MayHaveEffect(s, e, t) && command.IsStepKind(f.Call.Kind) && !FollowsUnansweredAttempt(s, e, t):
-		clearUnknownOutcome(s, e, f)
-	case hasUnseenEffect(s, e, f, t) && !settledByOtherCall(s, e, f):
+		ClearUnknownOutcome(s, e, f)
+	case hasUnseenEffect(s, e, f, t) && !SettledByOtherCall(s, e, f):
 		MarkUncertain(s, e, t, state.UnknownOutcome)
 	}
 }
@@ -99,13 +104,16 @@ func hasUnseenEffect(s *state.State, e *state.Execution, f *state.Fragment, t *s
 	if f.Call.Kind != def.CallChild {
 		return command.IsStepKind(f.Call.Kind) && d.Started && !d.Pure
 	}
+	if f.Call.Options().Forward.ChildUnfinished {
+		return true
+	}
 	// The target of a request may act on it without replying.
 	child, ok := s.Find(t.Child)
 	return t.Status == types.TaskStatusCompleted || ok && (child.UncertainCalls().UnknownOutcomes > 0 || d.RequestRead && child.Status != types.Failed || MustFinish(s, child))
 }
 
-// settledByOtherCall reports whether the function has received the result of the work of f through another call.
-func settledByOtherCall(s *state.State, e *state.Execution, f *state.Fragment) bool {
+// SettledByOtherCall reports whether the function has received the result of the work of f through another call.
+func SettledByOtherCall(s *state.State, e *state.Execution, f *state.Fragment) bool {
 	return slices.ContainsFunc(callsSharingWork(s, e, f), func(other *state.Fragment) bool {
 		t := s.NewestAttempt(e, other)
 		return other.ID != f.ID && t.Status == types.TaskStatusCompleted && t.Entry != 0 && !other.Call.Discarded

@@ -101,6 +101,9 @@ func OperationOf(s *state.State, b command.Body) (operation, bool) {
 		return operation{verb: "escalate"}, true
 	case *command.CancelExecution:
 		return operation{verb: "cancel", exec: c.Exec, reason: &c.Reason}, true
+	case *command.ResolveCall:
+		t, _ := s.FindTask(types.TaskID{Exec: c.Exec, Serial: c.Serial})
+		return operation{verb: c.Action.Operation(), exec: c.Exec, ref: c.Ref, task: t}, true
 	case *command.CompensateExecution:
 		return operation{verb: "compensate", exec: c.Exec}, true
 	}

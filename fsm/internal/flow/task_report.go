@@ -58,7 +58,7 @@ func FailTask(s *state.State, c *command.FailTask) (command.Result, *command.Rej
 func ApplyReport(s *state.State, t *state.Task, p state.Report) (command.Result, *command.Rejection) {
 	output, over := state.MergedOutput(t, p.Output)
 	if over > 0 {
-		p.Status, p.Reason = types.TaskStatusFailedTerminal, payloadTooLarge(t, over)
+		p.Status, p.Reason, p.Neutral = types.TaskStatusFailedTerminal, payloadTooLarge(t, over), true
 	}
 	r := Enter(s, s.ExecOf(t))
 	t = s.Tasks.Mut(t)
@@ -74,6 +74,9 @@ func ApplyReport(s *state.State, t *state.Task, p state.Report) (command.Result,
 	t.Output = output
 	if !p.Status.Successful() && t.Limits() != "" {
 		dispatch.NoteFailure(s, t, p.Neutral || p.Status != types.TaskStatusFailed, max(p.RetryAfter, dispatch.RetryAfterOf(p.Output)))
+	}
+	if !p.Status.Successful() && r.E.ForwardOnly() && r.E.IsCall(t) {
+		p.Status = noteForwardFailure(s, r.E, t, p)
 	}
 	t = EndTask(s, r, t, p.Status, p.Reason)
 	keepOutput(s, t, s.NodeOf(r.E, t.Node))
@@ -195,7 +198,7 @@ func FinishOutputCheck(c *command.AnswerSchemaCheck, s *state.State) (command.Re
 			return command.Result{}, registry.RejectStaleCheck(&check)
 		}
 		if c.Proof.Fault != "" {
-			p.Status, p.Reason = types.TaskStatusFailedTerminal, c.Proof.Fault
+			p.Status, p.Reason, p.Neutral = types.TaskStatusFailedTerminal, c.Proof.Fault, true
 		}
 	}
 	if q.Replace {

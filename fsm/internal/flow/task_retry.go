@@ -48,6 +48,15 @@ func handleFailure(s *state.State, r *state.Run, at **state.Task) bool {
 // RetryIfAllowed schedules or parks another attempt of a call or a compensation that has ended, and reports whether it did.
 func RetryIfAllowed(s *state.State, r *state.Run, t *state.Task) bool {
 	n := s.NodeOf(r.E, t.Node)
+	if r.E.ForwardOnly() && r.E.IsCall(t) && !t.Status.Successful() {
+		if waitsAfter(s, r.E, t, n) {
+			retryOrPark(s, r, t, n)
+			return true
+		}
+		if n.Called == def.CallChild { // A task type with the child's name must not replace it.
+			return false
+		}
+	}
 	if n.Called == def.CallChild && s.CallOf(t).Call.IsCompensatingChild() {
 		return retryCompensatingChild(s, r, t, n)
 	}
@@ -120,6 +129,9 @@ func retryTask(s *state.State, r *state.Run, old *state.Task, n *def.Node, tt *d
 	delay, jitter := dispatch.RetryDelay(s, r.E, old, t.ID, tt)
 	if t.InheritSparing(old) {
 		delay, jitter = 0, 0
+	}
+	if r.E.ForwardOnly() {
+		delay = max(delay, dispatch.RequestedDelay(s, r.E, old))
 	}
 	t.InheritCompensation(old.RareState().Compensation)
 	t.TakeCheckpoint(old)

@@ -39,7 +39,7 @@ func failAttempt(s *state.State, t *state.Task, p state.Report, mismatch bool) (
 		return stall(s, e, t, p, true)
 	case !e.IsFunctionTask(t):
 		s.ClearStall(t)
-	case p.Status == types.TaskStatusFailed:
+	case p.Status == types.TaskStatusFailed, e.ForwardOnly():
 		return stall(s, e, t, p, false)
 	case !dispatch.MayRejectInput(s, e, t):
 		return command.Result{}, dispatch.NeedsFunctionWorker(s.PlanOf(e).Name)
@@ -70,15 +70,15 @@ func stall(s *state.State, e *state.Execution, t *state.Task, p state.Report, mi
 	return ApplyReport(s, t, p)
 }
 
-// OutlastsRetries reports whether t is the last attempt of a function that has no explicit retryCount. Such an
-// attempt is requeued instead of failing.
+// OutlastsRetries reports whether t is the last attempt of a function that is forward-only or has no explicit
+// retryCount. Such an attempt is requeued instead of failing.
 func OutlastsRetries(s *state.State, e *state.Execution, t *state.Task) bool {
 	if !s.Since(Stalls) || !e.IsFunctionTask(t) || e.Stopping() {
 		return false
 	}
 	n := s.NodeOf(e, t.Node)
 	tt := s.TypeOf(n)
-	return n.Retries < 0 && !tt.SetsRetryCount && !hasAttemptLeft(s, e, t, n, tt)
+	return (e.ForwardOnly() || n.Retries < 0 && !tt.SetsRetryCount) && !hasAttemptLeft(s, e, t, n, tt)
 }
 
 // RequeueStalled delays an open attempt, and restarts its attempt timeout and its poll timeout.

@@ -44,7 +44,7 @@ func Advance(s *state.State, c *command.AdvanceFunction) (command.Result, *comma
 	case len(c.Calls)+len(c.Drops)+len(c.Interrupts)+len(c.Notes) > max(AlwaysAdmittedCalls, s.Scratch.Steps):
 		return command.Result{}, command.Reject(command.Busy, "the server is recording too many calls at once; try again shortly")
 	}
-	if rej := RefuseOldProtocol(e, c.Protocol); rej != nil {
+	if rej := command.FirstRejection(refuseClassicReport(e, c), RefuseOldProtocol(e, c.Protocol)); rej != nil {
 		return command.Result{}, rej
 	}
 	e = s.Executions.Mut(e)
@@ -57,6 +57,7 @@ func Advance(s *state.State, c *command.AdvanceFunction) (command.Result, *comma
 	if rej := completeLocal(s, r, c); rej != nil {
 		return command.Result{}, rej
 	}
+	recordClock(s, e, c)
 	if e.Status == types.Paused {
 		suspend(s, fn)
 		r.Batch = state.AddSorted(r.Batch, fn.ID.Serial) // held until the execution is resumed, which wakes the function
@@ -174,6 +175,9 @@ const continueAwaitsDeferredWork = command.Version18
 // afterAdvance applies Then, and reports whether the function's lease has ended. The caller may change e.
 func afterAdvance(s *state.State, e *state.Execution, c *command.AdvanceFunction) (released bool, rej *command.Rejection) {
 	fn := s.TaskAt(e, c.Task.Serial)
+	if rej := refuseAccidentalEnd(s, e, c); rej != nil {
+		return false, rej
+	}
 	if c.Then == command.ThenReturn || c.Then == command.ThenContinue {
 		end, refused := refusedSuccess(s, e, c.Then)
 		if !refused {
@@ -207,7 +211,7 @@ func afterAdvance(s *state.State, e *state.Execution, c *command.AdvanceFunction
 		if waits {
 			return false, command.Reject(command.Conflict, "cannot continue the function with new input while it has open calls; drop them first")
 		}
-		if rej := flow.RefuseUndecidedRound(s, e, c); rej != nil {
+		if rej := command.FirstRejection(flow.RefuseUndecidedRound(s, e, c), closeForwardRound(s, e)); rej != nil {
 			return false, rej
 		}
 		continueWith(s, e, fn, c)

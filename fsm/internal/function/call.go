@@ -24,6 +24,7 @@ const (
 	callConflict   = "Conflict"
 
 	callAlreadyExists = "AlreadyExists"
+	callResolved      = "Resolved"
 )
 
 // recordCalls makes the calls of an AdvanceFunction that do not exist yet.
@@ -40,7 +41,7 @@ func recordCalls(s *state.State, r *state.Run, fn *state.Task, report *command.A
 			if x := s.CallOf(t).Call; x.Kind != c.Kind || x.Name != c.Name || x.Digest != c.Digest {
 				return nil, command.Reject(command.Conflict, "the reference name ", command.Quote(c.Ref), " belongs to another call, ", command.Quote(x.Name))
 			}
-		} else if rej := command.FirstRejection(AdmitCall(s, r.E, c), admitDelta(s, r.E, c.Delta), admitStepKey(s, r.E, c), admitPossibleRepeat(s, r.E, c)); rej != nil {
+		} else if rej := command.FirstRejection(AdmitCall(s, r.E, c), admitDelta(s, r.E, c.Delta), admitStepKey(s, r.E, c), admitPossibleRepeat(s, r.E, c), admitForwardCall(s, r.E, c)); rej != nil {
 			return nil, rej
 		} else {
 			t = makeCall(s, r, c, after, fn, report)
@@ -110,7 +111,7 @@ func makeCall(s *state.State, r *state.Run, c *command.Call, after uint32, fn *s
 		return flow.CompleteImmediate(s, r, t, c.Kind)
 	case interruptsNewCall(s, r.E, c, report):
 		return interruptNewCall(s, r, t)
-	case parksNewCall(s, r, c, t), c.HasStepKey() && reuseResult(s, r, t):
+	case parksNewCall(s, r, c, t), c.HasStepKey() && reuseResult(s, r, t), r.E.Function.Forward != nil && parksRepeat(s, r, t):
 		return t
 	case c.Local && c.Domain == "" && c.Kind == def.CallStep && leaseLocally(s, r, t, n, fn, report.StepLease):
 		return t
@@ -151,7 +152,7 @@ func newReportedCall(s *state.State, r *state.Run, c *command.Call, input state.
 func optionsOfCall(s *state.State, c *command.Call) *state.CallOptions {
 	o := state.CallOptions{Domain: c.Domain, Conflict: c.Conflict}
 	if c.Kind.HasEffect() {
-		o.Key = c.Key
+		o.Key, o.Forward.RaiseErrors = c.Key, c.RaiseErrors
 	}
 	if c.StartsExecution() && c.Millis > 0 && s.Since(command.Interaction) {
 		o.BeginAt = s.Now + c.Millis

@@ -84,6 +84,7 @@ func hear(s *state.State, t *state.Task, c *state.Execution) {
 	r := flow.Enter(s, e)
 	t = s.Tasks.Mut(t)
 	flow.NoteChildEnd(s, r.E, t, c)
+	noteChildEnd(s, r.E, t, c)
 	receiveMethodOutcome(s, r.E, t, c)
 	inheritModelUse(s, r.E, t, c)
 	flow.InheritStrictCalls(s, r.E, t, c)

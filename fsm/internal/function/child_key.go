@@ -25,6 +25,9 @@ func resolveChildKey(s *state.State, e *state.Execution, t *state.Task, p *def.P
 	a.KeyIsUsed = true
 	starter, exists := s.FindTask(x.Parent)
 	switch own := x.Parent.Exec == e.ID && exists && starter.Node == t.Node; {
+	case replacesHolder(s, e, t, x):
+	case own && e.ForwardOnly() && !LeftNothing(s, x):
+		a.Join = holder
 	case own && x.Status.Terminal(): // a retry resumes or replaces the call's own child
 	case a.Strategy == command.FailOnRunning && x.Status.Terminal():
 	case a.Strategy != command.ReturnExisting && !own:
@@ -81,7 +84,7 @@ func stopsDetachedStart(s *state.State, e *state.Execution, t *state.Task, c *co
 		return true
 	}
 	switch question, replaces := checkUndoneJoin(s, e, t, holder, c.Input); {
-	case replaces:
+	case replaces, replacesHolder(s, e, t, holder):
 		c.Strategy = command.FailOnRunning
 		return false
 	case question != "":
@@ -137,7 +140,7 @@ func startedWith(s *state.State, e *state.Execution, input []byte) bool {
 // isFormerChild reports whether c is an unsuccessful child with the input of t, whose own call a repair of e or of an
 // ancestor has deleted or abandoned. The call of t takes such a child over.
 func isFormerChild(s *state.State, e, c *state.Execution, t *state.Task) bool {
-	if !s.Since(command.Repairs) || !c.Status.Terminal() || c.Status == types.Completed || c.RequestLinks().Read {
+	if !s.Since(command.Repairs) || e.ForwardOnly() || !c.Status.Terminal() || c.Status == types.Completed || c.RequestLinks().Read {
 		return false
 	}
 	_, called := s.FindTask(c.Parent)

@@ -16,9 +16,10 @@ func continueWith(s *state.State, e *state.Execution, fn *state.Task, c *command
 }
 
 // AwaitDroppedCalls suspends the function until its dropped calls have ended, because a kept compensation must not
-// overtake them. The replay then continues again.
+// overtake them, and a forward-only function must record their outcomes. The replay then continues again.
 func AwaitDroppedCalls(s *state.State, c *state.Change) {
-	if n := c.E.Function.Dropped; n > 0 && c.Body.(*command.AdvanceFunction).OnContinue == command.KeepCompensations || n > command.MaxAdvanceCalls {
+	waits := c.E.ForwardOnly() || ContinueChoice(c.E, c.Body.(*command.AdvanceFunction)) == command.KeepCompensations
+	if n := c.E.Function.Dropped; n > 0 && waits || n > command.MaxAdvanceCalls {
 		suspend(s, c.From)
 		c.Done = true
 	}

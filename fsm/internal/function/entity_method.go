@@ -100,14 +100,19 @@ func recheckDeferredCancel(s *state.State, e *state.Execution) {
 // StageEntityChange keeps the change that a method returns until its execution ends. If the method may not end in this
 // way, it returns the failure instead.
 func StageEntityChange(e *state.Execution, c *command.AdvanceFunction) (failure state.Report, failed bool) {
+	if failure, failed = entityChangeFailure(e, c); !failed && e.Method != nil {
+		e.Method.State, e.Method.Deletes = state.RawData(c.EntityState), c.DeleteEntity
+	}
+	return failure, failed
+}
+
+func entityChangeFailure(e *state.Execution, c *command.AdvanceFunction) (failure state.Report, failed bool) {
 	switch {
 	case e.Method == nil:
 	case c.Then == command.ThenContinue:
 		return methodFailure("Unsupported", "a method cannot continue with new input; detach another call instead"), true
 	case len(c.EntityState) > command.MaxEntityState:
 		return methodFailure("TooLarge", command.RejectTooLarge("entity's state", len(c.EntityState), command.MaxEntityState).Message), true
-	default:
-		e.Method.State, e.Method.Deletes = state.RawData(c.EntityState), c.DeleteEntity
 	}
 	return state.Report{}, false
 }

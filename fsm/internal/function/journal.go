@@ -1,6 +1,7 @@
 package function
 
 import (
+	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/expr"
 	"github.com/pawlhq/pawl/fsm/internal/flow"
 	"github.com/pawlhq/pawl/fsm/internal/state"
@@ -22,7 +23,7 @@ func FinishCall(s *state.State, r *state.Run, t *state.Task) {
 		journalWithLinked(s, r, t)
 		return
 	}
-	if next := s.TaskAt(r.E, r.E.NextSerial-1); s.MustInterrupt(r.E, next) {
+	if next := s.NewestAttemptOf(r.E, t.Node.Fragment); s.MustInterrupt(r.E, next) {
 		flow.InterruptTask(s, r, next)
 	}
 }
@@ -81,6 +82,13 @@ func RecordedCall(s *state.State, e *state.Execution, f *state.Fragment, t *stat
 			f = s.CallOf(OriginalOf(s, e, t))
 		}
 		c.UnknownOutcome = c.Outcome != state.CallCompleted && (f.Call.IsUncertain(state.UnknownOutcome) || f.Call.Options().PartlyDone)
+		if e.ForwardOnly() {
+			x := f.Call.Options().Forward
+			c.Ended, c.Clock = t.End, x.Clock
+			if x.Verdict != 0 && c.Outcome != state.CallCompleted {
+				c.UnknownOutcome = x.Verdict == command.ResolveHappened // The code has still not received a result.
+			}
+		}
 	}
 	return c
 }

@@ -3,6 +3,7 @@ package function
 import (
 	"bytes"
 	"cmp"
+	"slices"
 
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
@@ -32,13 +33,9 @@ func ResolveParked(s *state.State, c *command.ResolveParked) (command.Result, *c
 	if rej != nil {
 		return command.Result{}, rej
 	}
-	if check, needed := ParkedResultCheck(s, c); needed {
-		if rej := registry.RequireProof(s, &check); rej != nil {
-			return command.Result{}, rej
-		}
-		if fault := s.Scratch.Proof.Fault; fault != "" {
-			return command.Result{}, command.BadField("result", fault)
-		}
+	check, needed := ParkedResultCheck(s, c)
+	if rej := checkResultProof(s, check, needed); rej != nil {
+		return command.Result{}, rej
 	}
 	res := command.Result{Exec: c.Exec, Version: int32(s.CountParkedCalls(calls))} //nolint:gosec // all calls are in memory
 	ResolveParkedCalls(s, state.ParkedResolution{
@@ -47,6 +44,17 @@ func ResolveParked(s *state.State, c *command.ResolveParked) (command.Result, *c
 		Intervention: state.Intervention{Verb: c.Action.Operation(), Reason: command.TruncateTo(c.Reason, state.MaxInterventionReason), Ref: cmp.Or(c.NamedCall(), c.Step), By: s.Scratch.Principal},
 	})
 	return res, nil
+}
+
+// checkResultProof rejects a supplied result that does not match its schema.
+func checkResultProof(s *state.State, check registry.SchemaCheck, needed bool) *command.Rejection {
+	if !needed {
+		return nil
+	}
+	if rej := registry.RequireProof(s, &check); rej != nil || s.Scratch.Proof.Fault == "" {
+		return rej
+	}
+	return command.BadField("result", s.Scratch.Proof.Fault)
 }
 
 // CheckParkedResolution validates a ResolveParked command against State, and returns the calls that it selects.
@@ -136,10 +144,15 @@ func checkParkedResult(s *state.State, c *command.ResolveParked, e *state.Execut
 	case calls > 1 && c.Exec.IsZero() && bytes.Contains(c.Result, []byte(`"***"`)): // Each execution may mask other fields.
 		return command.BadField("result", `has the placeholder "***"; provide the real value, or select one execution`)
 	}
-	if name, found := expr.FindPlaceholder(c.Result, s.MaskedFields(e)); found {
+	return checkSuppliedResult(s, e, c.Result)
+}
+
+// checkSuppliedResult rejects a result with a masked value or a secret.
+func checkSuppliedResult(s *state.State, e *state.Execution, result []byte) *command.Rejection {
+	if name, found := expr.FindPlaceholder(result, s.MaskedFields(e)); found {
 		return command.BadField("result", "the masked field ", command.Quote(command.Truncate(name)), ` has the placeholder "***"; provide its real value`)
 	}
-	if path := expr.Restore(c.Result, nil, nil).Unmatched; path != "" {
+	if path := expr.Restore(result, nil, nil).Unmatched; path != "" {
 		return command.BadField("result", "the field ", command.Quote(command.Truncate(path)), " refers to a secret, which a supplied result cannot do")
 	}
 	return nil
@@ -165,7 +178,8 @@ func ResolveParkedCalls(s *state.State, j state.ParkedResolution) (again bool) {
 			return false
 		}
 		e := s.ExecOf(t)
-		skip := sequence > j.Newest || e.Over(t) || e.Faulted || e.RevivalQueued()
+		skip := sequence > j.Newest || e.Over(t) || e.Faulted || e.RevivalQueued() ||
+			e.ForwardOnly() && !slices.Contains(Resolutions(s, e, t), parkedResolution(j.Action))
 		if s.Scratch.Steps <= 0 || !skip && e.Sweep != state.SweepNone {
 			s.ParkedResolution = &j
 			s.Push(state.Item{Kind: state.ItemResolveParked})
@@ -189,6 +203,8 @@ func resolveParkedCall(s *state.State, j *state.ParkedResolution, t *state.Task)
 	switch {
 	case j.Action != command.CompleteParked && s.MustInterrupt(r.E, t): // The background work of a cancellation has not reached the call yet.
 		interruptCall(s, r, t, false)
+	case r.E.ForwardOnly():
+		resolveOpenCall(s, r, t, parkedResolution(j.Action), j.Result, "")
 	case isParkedJoin(s, t):
 		resolveParkedJoin(s, r, j, t)
 	case s.ParkedClassOf(t) != state.ParkedFailure:
@@ -259,6 +275,8 @@ func activate(s *state.State, r *state.Run, t *state.Task) {
 func refuseInactiveUpdate(s *state.State, t *state.Task, c *command.UpdateTask) *command.Rejection {
 	switch {
 	case !t.IsInactive():
+	case s.ExecOf(t).ForwardOnly():
+		return command.Reject(command.Conflict, "task ", t.ID.String(), " is parked; use `pawl execution retry` or `pawl execution resolve`")
 	case !t.IsParkedCall():
 		return command.Reject(command.Conflict, "task ", t.ID.String(), " cannot be updated: ", t.Reason)
 	case s.ParkedClassOf(t) != state.ParkedFailure, c.ExtendLease, c.Status == types.TaskStatusInProgress, c.Status == types.TaskStatusFailed:

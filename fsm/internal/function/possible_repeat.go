@@ -70,7 +70,11 @@ func parkPossibleRepeat(s *state.State, r *state.Run, t *state.Task) {
 
 // checkDecision rejects a command that does not fit the parked call that it names.
 func checkDecision(s *state.State, c *command.ResolveParked, t *state.Task) *command.Rejection {
-	switch class := s.ParkedClassOf(t); {
+	switch e, class := s.ExecOf(t), s.ParkedClassOf(t); {
+	case e.ForwardOnly() && (c.NewWork || c.SameAs != ""):
+		return command.Reject(command.Conflict, "execution ", e.ID.String(), " is forward-only, so use `pawl execution resolve`; see `pawl execution why ", e.ID.String(), "`")
+	case e.ForwardOnly():
+		return refuseResolution(e, t.Ref, parkedResolution(c.Action), Resolutions(s, e, t), callCondition(s, e, t))
 	case class == state.ParkedFailure && (c.NewWork || c.SameAs != ""):
 		return command.Reject(command.Conflict, "the call ", command.Quote(t.Ref), " is parked because of an error, and is not a possible repeat; omit --new-work and --same-as")
 	case isParkedJoin(s, t) && c.SameAs != "":

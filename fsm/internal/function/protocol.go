@@ -60,6 +60,8 @@ func adoptRules(s *state.State, e *state.Execution, c *command.AdvanceFunction) 
 	x, selected := e.Function, command.Rules04
 	if c.Rules == command.Rules03 || c.Protocol < command.FunctionProtocol {
 		selected = command.Rules03
+	} else if c.Rules == command.Rules06 && (e.ForwardOnly() || e.Lineage().Revivals == 0) { // A repair may have left classic records.
+		selected = command.Rules06
 	}
 	if x.Rules = KnownRules(s, e); x.Rules == command.RulesUnspecified {
 		x.Rules = selected

@@ -32,12 +32,19 @@ func StallError(s *state.State, e *state.Execution) []byte {
 	if !ok {
 		return nil
 	}
-	object := t.Progress().StallError.Given()
-	if failed, ok := s.Tasks.Get(types.TaskID{Exec: e.ID, Serial: t.RetriedOf}); ok && object == nil && failed.Reason == t.Reason {
-		object = flow.ErrorOf(failed.Output)
+	if object := TaskError(s, t); string(object) != state.EmptyObject {
+		return object
 	}
-	if string(object) == state.EmptyObject {
-		return nil
+	return nil
+}
+
+// TaskError returns the error object that belongs to the reason of an open attempt, or {}.
+func TaskError(s *state.State, t *state.Task) []byte {
+	if object := t.Progress().StallError.Given(); object != nil {
+		return object
 	}
-	return object
+	if failed, ok := s.Tasks.Get(types.TaskID{Exec: t.ID.Exec, Serial: t.RetriedOf}); ok && failed.Reason == t.Reason {
+		return flow.ErrorOf(failed.Output)
+	}
+	return []byte(state.EmptyObject)
 }

@@ -17,7 +17,7 @@ import (
 func checkUndoneJoin(s *state.State, e *state.Execution, t *state.Task, holder *state.Execution, input []byte) (question string, replaces bool) {
 	f := s.CallOf(t)
 	o := f.Call.Options()
-	if o.Conflict != command.ConflictJoin || f.Call.Kind == def.CallChild && holder.Status != types.Completed || !mayBeUndone(s, e, holder) {
+	if e.ForwardOnly() || o.Conflict != command.ConflictJoin || f.Call.Kind == def.CallChild && holder.Status != types.Completed || !mayBeUndone(s, e, holder) {
 		return "", false
 	}
 	switch {

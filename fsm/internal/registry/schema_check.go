@@ -140,7 +140,7 @@ func CheckReportOutput(s *state.State, t *state.Task, p *state.Report) *command.
 		return rej
 	}
 	if fault := s.Scratch.Proof.Fault; fault != "" {
-		p.Status, p.Reason = types.TaskStatusFailedTerminal, fault
+		p.Status, p.Reason, p.Neutral = types.TaskStatusFailedTerminal, fault, true
 	}
 	return nil
 }

@@ -53,6 +53,8 @@ type ExecutionInfo struct {
 	FailureWorkflowError string
 	// FailedExecution is set on a failure workflow: the execution that it was started for.
 	FailedExecution types.ExecID
+	// ForwardOnly means that the execution is a function that follows command.Rules06.
+	ForwardOnly bool
 	// Stalled is set while the code of a function, or of one of its calls, cannot continue.
 	Stalled     bool
 	StallReason string
@@ -110,7 +112,7 @@ func ExecutionSummary(s *state.State, e *state.Execution) ExecutionInfo {
 		CreatedBy: e.CreatedBy, Key: e.IdempotencyKey, Parent: e.Parent, Tasks: s.RecordCount(e), Jobs: int(e.Jobs),
 		Source: p.Source, Domains: e.Domains, Event: e.Event, Revived: e.LastRetried, StartedBy: e.StartedBy,
 		Function: e.Function != nil, Canceling: e.Canceled(), Compensating: e.Compensating() || e.Stopping(), Compensated: e.Compensated(),
-		FailedCompensations: e.FailedCompensations(), Build: e.Build(),
+		FailedCompensations: listedCompensations(e), Build: e.Build(), ForwardOnly: e.ForwardOnly(),
 	}
 	if e.Quota != "" {
 		i.Quota, i.Parked = s.QuotaKey(e), e.QuotaState == state.QuotaWaits
@@ -140,6 +142,15 @@ func ExecutionSummary(s *state.State, e *state.Execution) ExecutionInfo {
 		i.FailedTask = types.TaskID{Exec: e.ID, Serial: e.FailedTask}
 	}
 	return i
+}
+
+// listedCompensations returns the number of compensations that an operator must still run or dismiss. A forward-only
+// execution has none, because it omits a compensation only after an operator's decision.
+func listedCompensations(e *state.Execution) int {
+	if e.ForwardOnly() {
+		return 0
+	}
+	return e.FailedCompensations()
 }
 
 // maxFailedCalls limits the failed attempts that are listed for a function, which may handle any number of failures.

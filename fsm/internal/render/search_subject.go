@@ -51,7 +51,7 @@ func (x ExecutionSubject) Value(f search.Field) search.Value {
 	case search.DifferentInputs:
 		return search.Value{Num: int64(e.UncertainCalls().DifferentInputs)}
 	case search.FailedCompensations:
-		return search.Value{Num: int64(e.FailedCompensations())}
+		return search.Value{Num: int64(listedCompensations(e))}
 	case search.Stalled:
 		_, stalled := x.S.StalledTask(e)
 		return search.Bool(stalled)

@@ -134,7 +134,7 @@ func UnusedResult(s *state.State, e *state.Execution) string {
 		if ok && t.ParkingRole() == state.HeldAttempt && t.Status != types.TaskStatusCompleted {
 			return command.Join("function ", p.ID.String(), " resumes execution ", e.ID.String(), " only if its code reaches that call, so running it now may repeat an effect")
 		}
-		if ok && (t.Open() || s.IsUndoTask(p, t)) {
+		if ok && (t.Open() || s.IsUndoTask(p, t) || flow.ParkedCallFor(s, c) != nil) {
 			break
 		}
 		if p.Function != nil && (!ok || p.Status == types.Completed || p.Function.Interrupted || !flow.RepeatedByRetry(s, p, t) || t.Entry != 0 && reactedTo(s, p, t)) {

@@ -15,10 +15,10 @@ import (
 func OpenRound(s *state.State, c *state.Change) {
 	e, advance := c.E, c.Body.(*command.AdvanceFunction)
 	before, lastRetried := *e.Function, e.LastRetried
-	pending := s.PendingCompensations(e) > 0
-	if e = beginNextRound(s, e, advance.OnContinue); s.Since(undoneRoundsAreGuarded) && (pending || advance.OnContinue == command.DiscardCompensations) {
+	pending, choice := s.PendingCompensations(e) > 0, function.ContinueChoice(e, advance)
+	if e = beginNextRound(s, e, choice); s.Since(undoneRoundsAreGuarded) && (pending || choice == command.DiscardCompensations) {
 		s.Link(e, func(l *state.Links) {
-			l.KeptEarlier, l.HeldEarlier = advance.OnContinue == command.KeepCompensations, advance.OnContinue == command.HoldCompensations
+			l.KeptEarlier, l.HeldEarlier = choice == command.KeepCompensations, choice == command.HoldCompensations
 		})
 	}
 	if s.Since(flow.EarlierRoundsNeedAChoice) {
@@ -35,7 +35,7 @@ func OpenRound(s *state.State, c *state.Change) {
 	x := e.Function
 	x.Protocol2, x.Pinned = before.Protocol2, s.PendingCompensations(e) > 0
 	x.Rules, x.RulesDiffer, x.Strict, x.StrictCalls = before.Rules, before.RulesDiffer, before.Strict, before.StrictCalls
-	x.MessageOrder = before.MessageOrder
+	x.MessageOrder, x.Forward = before.MessageOrder, before.Forward
 	if !before.Interrupted || advance.Delivered() < before.CancelEntry {
 		x.CancelBelow, x.CancelReason = before.CancelBelow, before.CancelReason
 	}

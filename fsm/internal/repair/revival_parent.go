@@ -27,6 +27,10 @@ func RefuseCompensable(s *state.State, c *state.Change) *command.Rejection {
 
 // ReviveParent applies state.OpReviveParent if the parent depends on the result of the execution.
 func ReviveParent(s *state.State, c *state.Change) *command.Rejection {
+	if t := flow.ParkedCallFor(s, c.E); t != nil {
+		function.AwaitRepairedChild(s, t, c.E)
+		return nil
+	}
 	p, t := dependentParent(s, c.E)
 	if p == nil || c.Ancestor.Alone {
 		return nil

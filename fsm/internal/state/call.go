@@ -220,6 +220,7 @@ type CallOptions struct {
 	KeysBelow bool
 	// JoinIsParked, JoinAccepted and JoinReplaced are the states of a join that needs a decision; see function.checkUndoneJoin.
 	JoinIsParked, JoinAccepted, JoinReplaced bool
+	Forward                                  ForwardCall
 }
 
 func (o *CallOptions) fields(f *store.Codec) {
@@ -242,6 +243,7 @@ func (o *CallOptions) fields(f *store.Codec) {
 	f.Flag(186, &o.JoinIsParked)
 	f.Flag(187, &o.JoinAccepted)
 	f.Flag(188, &o.JoinReplaced)
+	o.Forward.fields(f)
 }
 
 // Error types with which the server fails a call.

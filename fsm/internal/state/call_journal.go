@@ -45,7 +45,8 @@ type RecordedCall struct {
 	Strict  bool
 	// Arrival is the inbox number of the received message, and DeliverAt is from NoteReordered. Both may be 0.
 	Arrival, DeliverAt uint32
-	Overtaken          bool // as in CallInfo
+	Overtaken          bool         // as in CallInfo
+	Ended, Clock       types.Millis // only in a forward-only function; Clock is as in ForwardCall
 }
 
 // CallOutcome is the state of a call as its function sees it.

@@ -22,6 +22,7 @@ type Definition struct {
 	Created, Updated types.Millis
 	Tool             *command.ToolDeclaration // never changed in place
 	Strict           bool                     // as in the most recent RegisterFunction
+	ForwardOnly      bool                     // as in the most recent RegisterFunction of a worker
 	// AddedBy is the application whose build has added the version, until a worker without a build registers it.
 	AddedBy   string
 	Unclaimed bool   // no worker has registered this function or request yet
@@ -53,6 +54,7 @@ func (d *Definition) Fields(f *store.Codec) {
 	store.Str(f, 151, &d.AddedBy)
 	f.Flag(160, &d.Unclaimed)
 	store.Str(f, 161, &d.Domain)
+	f.Flag(200, &d.ForwardOnly)
 }
 
 // ToolDiffers reports whether a declaration would change the tool of a version.

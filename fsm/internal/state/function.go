@@ -35,6 +35,7 @@ type FunctionState struct {
 	// Rules are those of the first report. RulesDiffer means that the most recent report selected other rules.
 	Rules       command.FunctionRules
 	RulesDiffer bool
+	Forward     *ForwardRound // nil while it has only zero values
 	// StrictCalls means that the function or a descendant has made a strict call.
 	StrictCalls bool
 	// DroppedEffects means that the function has dropped an effect in a known branch.
@@ -107,6 +108,7 @@ func (x *FunctionState) fields(f *store.Codec) {
 	f.Flag(140, &x.ReorderedResults)
 	store.Num(f, 174, &x.MessageOrder)
 	f.Flag(175, &x.UnorderedWorker)
+	store.Optional(f, 200, &x.Forward, (*ForwardRound).fields)
 }
 
 // MessageOrder selects the winner among waits whose messages are already in the inbox. The numbers are stored.
@@ -271,7 +273,7 @@ func (s *State) Interruptible(e *Execution, t *Task) bool {
 	switch x, c := e.Function, &s.CallOf(t).Call; {
 	case c.Compensation:
 		return false
-	case c.Detached() && x.Protocol2:
+	case c.Detached() && x.Protocol2 && (t.Stalls() == 0 || !e.ForwardOnly()):
 		return x.Stop != nil && (x.Stop.Forced || t.IsInactive())
 	default:
 		return x.Stop != nil || c.Interrupted || c.Dropped || t.Node.Fragment < x.CancelBelow && !c.Shielded

@@ -6,6 +6,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/internal/flow"
 	"github.com/pawlhq/pawl/fsm/internal/repair"
 	"github.com/pawlhq/pawl/fsm/internal/state"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 const (
@@ -15,7 +16,7 @@ const (
 	maxDryRounds = 16
 )
 
-// DryRun returns the result that a valid Bulk, retry, rerun, restart, compensate or build command would have as of a View. It applies the
+// DryRun returns the result that a valid Bulk, retry, rerun, restart, compensate, resolve or build command would have as of a View. It applies the
 // operation to a copy, so the rejections are those of the real operation. Errors come from past, which may be nil.
 func DryRun(v View, past Past, b command.Body) (command.Result, error) {
 	x := v.Shelf()
@@ -25,6 +26,11 @@ func DryRun(v View, past Past, b command.Body) (command.Result, error) {
 			return command.Result{}, err
 		}
 		return x.tryBulk(*c), nil
+	case *command.ResolveCall:
+		if err := x.layFamilies(past, []types.ExecID{c.Exec}); err != nil {
+			return command.Result{}, err
+		}
+		return TryCommand(x, c), nil
 	case *command.RegisterBuild, *command.PromoteBuild, *command.DeleteBuild:
 		return TryCommand(x, c), nil
 	case *command.RetryExecution, *command.RerunExecution, *command.RestartExecution, *command.CompensateExecution:

@@ -32,6 +32,7 @@ func (v View) ExplainExecution(id types.ExecID) (explain.Explanation, bool) {
 	}
 	x := explain.Explainer{S: StateOf(v), Budget: explain.MaxSteps}
 	more := x.ExecutionAndTasks(e, explain.MaxReasons)
+	x.HiddenStalls(e)
 	x.Notes(e)
 	return explain.Explanation{Status: e.Status, Reasons: x.Reasons, More: more}, true
 }

@@ -37,6 +37,7 @@ type CallPage struct {
 	Rules   command.FunctionRules // unspecified until the function has reported
 	// CodeOrder means that the execution follows the code order of messages.
 	CodeOrder bool
+	Began     types.Millis // see function.BeganAt
 }
 
 const (
@@ -64,14 +65,14 @@ func (v View) Calls(q CallQuery) (CallPage, *command.Rejection) {
 		return CallPage{}, rej
 	}
 	page, size, scanned := CallPage{Entries: e.Function.Entries, Rules: function.KnownRules(s, e)}, 0, 0
-	page.CodeOrder = !flow.FollowsArrivalOrder(s, e)
+	page.CodeOrder, page.Began = !flow.FollowsArrivalOrder(s, e), function.BeganAt(s, e)
 	attempt := store.Peek(s.Tasks.Records, (*state.Task).Result)
 	for id, f := range s.Fragments.From(types.TaskID{Exec: e.ID, Serial: q.From}) {
 		if id.Exec != e.ID {
 			break
 		}
 		t := attempt(id)
-		if t.Retried {
+		if t.Retried || e.ForwardOnly() && t.Entry > q.AboveEntry { // Task.Result omits the time.
 			t = s.NewestAttempt(e, f)
 		}
 		if q.AboveEntry == 0 || t.Entry > q.AboveEntry {

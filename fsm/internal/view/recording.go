@@ -23,7 +23,8 @@ type Recording struct {
 	Input, Output, Variables, Context RecordedPayload
 	Entries                           uint32 // the highest journal number
 	Rules                             command.FunctionRules
-	Reordered                         bool // a replay must follow RecordedCall.DeliverAt
+	Began                             types.Millis // see function.BeganAt
+	Reordered                         bool         // a replay must follow RecordedCall.DeliverAt
 	Interventions                     []state.Intervention
 	MaskedFields                      []string // including the inherited ones
 
@@ -67,6 +68,7 @@ func (v View) Recording(id types.ExecID, inherited ...string) (*Recording, *comm
 	r.Output, r.Variables = r.redacted(render.Payload(StateOf(v), e, e.Output)), r.redacted(e.Variables.Bytes())
 	if e.Function != nil {
 		r.Entries, r.Rules, r.Reordered = e.Function.Entries, function.KnownRules(StateOf(v), e), e.Function.ReorderedResults
+		r.Began = function.BeganAt(StateOf(v), e)
 	}
 	return r, nil
 }

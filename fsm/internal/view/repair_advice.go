@@ -19,7 +19,7 @@ import (
 
 // SafestRepair describes the safest repair of a finished execution that the View accepts, with its risks. The text
 // starts in lower case, and has no final period. It names calls, so the reader needs the permission to read executions.
-// It is empty for an unknown or open execution. The error is that of past, which may be nil.
+// It is empty for an unknown, open or forward-only execution. The error is that of past, which may be nil.
 func SafestRepair(v View, past Past, id types.ExecID) (string, error) {
 	x := v.Shelf()
 	if err := x.layFamilies(past, []types.ExecID{id}); err != nil {
@@ -28,13 +28,13 @@ func SafestRepair(v View, past Past, id types.ExecID) (string, error) {
 	a := advisor{view: x.view, s: StateOf(x.view.Shelf().view)}
 	e, ok := a.s.Find(id)
 	switch {
-	case !ok || !e.Status.Terminal():
+	case !ok || !e.Status.Terminal() || e.ForwardOnly():
 		return "", nil
 	case e.Status == types.Completed:
 		return "the execution has completed, so running it again would repeat its effects", nil
 	}
 	root, prefix := e, ""
-	for p := a.s.ParentOf(e); p != nil && p.Status.Terminal() && p.Status != types.Completed; p = a.s.ParentOf(p) {
+	for p := a.s.ParentOf(e); p != nil && !p.ForwardOnly() && p.Status.Terminal() && p.Status != types.Completed; p = a.s.ParentOf(p) {
 		root, prefix = p, command.Join("the repair must include its ancestor ", p.ID.String(), "; ")
 	}
 	if why := repair.UnusedResult(a.s, root); why != "" {

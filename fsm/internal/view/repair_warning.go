@@ -14,7 +14,8 @@ import (
 
 // CompensationWarnings returns, for each execution, the warning that applies to a retry, restart or rerun
 // of it: a failure workflow has already been started for it, for a failed ancestor or for a failed
-// descendant. The text is empty if none has. The error is that of past, which may be nil.
+// descendant. The text is empty if none has. For a forward-only execution, it counts the calls that a retry skips.
+// The error is that of past, which may be nil.
 func CompensationWarnings(v View, past Past, ids []types.ExecID) ([]string, error) {
 	x := v.Shelf()
 	if err := x.layFamilies(past, ids); err != nil {
@@ -22,7 +23,9 @@ func CompensationWarnings(v View, past Past, ids []types.ExecID) ([]string, erro
 	}
 	warnings := make([]string, len(ids))
 	for i, id := range ids {
-		if e, ok := StateOf(x.view).Find(id); ok {
+		if e, ok := StateOf(x.view).Find(id); ok && e.ForwardOnly() {
+			warnings[i] = skippedCallsWarning(StateOf(x.view), e, explain.MaxSteps/len(ids))
+		} else if ok {
 			left := explain.MaxSteps / len(ids)
 			warnings[i] = compensationWarning(StateOf(x.view), e, &left)
 		}
@@ -39,7 +42,9 @@ func CancelWarnings(v View, past Past, ids []types.ExecID) ([]string, error) {
 	}
 	warnings := make([]string, len(ids))
 	for i, id := range ids {
-		if e, ok := StateOf(x.view).Find(id); ok && e.Status == types.Terminated && e.FailedCompensations() > 0 {
+		if e, ok := StateOf(x.view).Find(id); ok && e.ForwardOnly() {
+			warnings[i] = cancelObstacle(StateOf(x.view), id, explain.MaxSteps/len(ids))
+		} else if ok && e.Status == types.Terminated && e.FailedCompensations() > 0 {
 			warnings[i] = command.Join("execution ", id.String(), " is already terminated, so cancel does not run its ",
 				state.Plural(e.FailedCompensations(), "remaining compensation", "remaining compensations"),
 				flow.CompensateAdvice(StateOf(x.view), e, "; use `pawl execution compensate`"), flow.EarlierRoundsAdvice(StateOf(x.view), e))

@@ -100,6 +100,8 @@ func (v View) SchemaCheckOf(b command.Body) (registry.SchemaCheck, bool) {
 		}
 	case *command.RerunExecution, *command.UpgradeExecution, *command.Bulk:
 		return repair.NewInputCheck(StateOf(v), c, false)
+	case *command.ResolveCall:
+		return function.ResolvedResultCheck(StateOf(v), c)
 	case *command.ResolveParked:
 		return function.ParkedResultCheck(StateOf(v), c)
 	case *command.CompleteTask:
@@ -122,7 +124,7 @@ func (v View) SchemaCheckOf(b command.Body) (registry.SchemaCheck, bool) {
 // sender can correct it. The output of a worker fails its task instead.
 func senderCanCorrect(s *state.State, b command.Body) bool {
 	switch c := b.(type) {
-	case *command.StartExecution, *command.RerunExecution, *command.UpgradeExecution, *command.ResolveParked:
+	case *command.StartExecution, *command.RerunExecution, *command.UpgradeExecution, *command.ResolveParked, *command.ResolveCall:
 		return true
 	case *command.UpdateTask:
 		t, rej := flow.TaskToUpdate(s, c)

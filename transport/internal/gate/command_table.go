@@ -49,7 +49,7 @@ func commandRequirement(body fsm.Body) (q *requirement, name string) {
 	case *fsm.PauseExecution, *fsm.ResumeExecution, *fsm.RestartExecution, *fsm.RetryExecution, *fsm.RerunExecution, *fsm.SkipTask,
 		*fsm.JumpTo, *fsm.UpgradeExecution, *fsm.SetVariables, *fsm.ResetCallbacks, *fsm.Decide, *fsm.AssignTask, *fsm.EscalateTask,
 		*fsm.PauseQueue, *fsm.ResumeQueue, *fsm.PauseDispatch, *fsm.PauseSchedule, *fsm.ResumeSchedule, *fsm.RunSchedule, *fsm.HoldSchedules,
-		*fsm.CompensateExecution, *fsm.HoldKey, *fsm.SetEntity, *fsm.ResolveParked, *fsm.StartReplay:
+		*fsm.CompensateExecution, *fsm.HoldKey, *fsm.SetEntity, *fsm.ResolveParked, *fsm.ResolveCall, *fsm.StartReplay:
 		return &operateExecution, ""
 	case *fsm.CancelExecution:
 		if c.Tool != "" { // package mcpserver has checked that the caller started the execution

@@ -222,7 +222,7 @@ func repairOperations() []Operation {
 			rpc.HumanServiceAssignProcedure, rpc.HumanServiceEscalateProcedure, rpc.QueueServicePauseProcedure,
 			rpc.QueueServiceResumeProcedure, rpc.ScheduleServicePauseProcedure, rpc.ScheduleServiceResumeProcedure,
 			rpc.ScheduleServiceRunProcedure, rpc.ExecutionServiceCancelProcedure, rpc.ExecutionServiceCompensateProcedure, rpc.PolicyServiceOpenProcedure,
-			rpc.ExecutionServiceResolveCompensationsProcedure,
+			rpc.ExecutionServiceResolveCompensationsProcedure, rpc.ExecutionServiceResolveProcedure,
 			rpc.PolicyServiceCloseProcedure, rpc.EntityServiceSetProcedure),
 		rows(needs(access.ExecutionOperate), restCall,
 			"PUT /api/workflow/{workflowId}/pause", "PUT /api/workflow/{workflowId}/resume", "POST /api/workflow/{workflowId}/restart",

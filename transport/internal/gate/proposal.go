@@ -284,11 +284,18 @@ func (g *Gate) CheckVersion(ctx context.Context, body fsm.Body) error {
 			c.Unhandled = nil
 		}
 	}
-	if c, ok := body.(*fsm.AdvanceFunction); ok && c.HasAnnotations() {
+	if c, ok := body.(*fsm.AdvanceFunction); ok && c.Rules != fsm.Rules06 && c.HasAnnotations() {
 		if known, err := g.HasVersion(ctx, fsm.Repairs); err != nil {
 			return err
 		} else if !known {
 			c.OmitAnnotations()
+		}
+	}
+	if c, ok := body.(*fsm.FailTask); ok && c.Terminal && c.Neutral { // only forward-only functions use this combination
+		if known, err := g.HasVersion(ctx, fsm.ForwardOnly); err != nil {
+			return err
+		} else if !known {
+			c.Neutral = false
 		}
 	}
 	feature := fsm.RequiredFeature(body)

@@ -87,6 +87,8 @@ func (x *executions) Cancel(ctx context.Context, req *apiv1.CancelExecutionReque
 			return nil, wire.ReadError(x.node.LogInternal(err))
 		}
 		resp.Warning = warnings[0]
+	} else if v, ok := x.viewAfter(ctx, resp.Position); ok {
+		resp.Warning = wire.ValidText(v.CancelObstacle(id))
 	}
 	return resp, nil
 }
@@ -131,7 +133,7 @@ func (x *executions) Retry(ctx context.Context, req *apiv1.RetryExecutionRequest
 	if err != nil {
 		return nil, err
 	}
-	return &apiv1.RetryExecutionResponse{Position: r.position, Warning: r.warning, Plan: r.plan}, nil
+	return &apiv1.RetryExecutionResponse{Position: r.position, Warning: r.warning, Plan: r.plan, Skipped: x.skippedCalls(ctx, id, r)}, nil
 }
 
 // Rerun runs an execution again from one of its tasks.

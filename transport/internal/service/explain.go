@@ -62,6 +62,9 @@ func (x *executions) Explain(ctx context.Context, req *apiv1.ExplainExecutionReq
 
 // repairSentence introduces the result of SafestRepair. A terminated execution was usually stopped on purpose.
 func repairSentence(status fsm.Status, advice string) string {
+	if advice == "" {
+		return ""
+	}
 	if status == fsm.Terminated {
 		return " Repair, only if it must still run: " + advice + "."
 	}
@@ -72,7 +75,7 @@ func waitReason(r *fsm.Reason) *apiv1.WaitReason {
 	m := &apiv1.WaitReason{
 		TaskId: r.Task.String(), Ref: r.Ref, Kind: r.Kind, Text: wire.ValidText(r.Text), Depth: int32(r.Depth),
 		Until: wire.Timestamp(r.Until), Count: int64(r.Count), Queue: string(r.Queue), TaskType: r.Type,
-		Policy: r.Policy, Key: wire.ValidText(r.Key),
+		Policy: r.Policy, Key: wire.ValidText(r.Key), Remedy: remedyOf(r),
 	}
 	for _, id := range r.Of {
 		m.Of = append(m.Of, id.String())

@@ -55,7 +55,7 @@ func (f *functions) registerCommands(ctx context.Context, req *apiv1.RegisterFun
 		return nil, nil, err
 	}
 	register := &fsm.RegisterFunction{Name: req.Name, Entity: req.Entity, Version: req.Version, Protocol: wire.CommandProtocol(req.Protocol),
-		Requests: declaredRequests(req), Strict: req.Strict}
+		Requests: declaredRequests(req), Strict: req.Strict, ForwardOnly: req.ForwardOnly}
 	return register, triggers, f.declareTools(ctx, req, register)
 }
 
@@ -75,6 +75,7 @@ var optionalFeatures = map[string]fsm.Version{
 	"inline_steps": fsm.InlineSteps, "rerun_result": fsm.RerunResults, "repairs": fsm.Repairs,
 
 	"compensation_selection": fsm.CompensationSelection,
+	"forward_only":           fsm.ForwardOnly,
 	"message_order":          fsm.Version19,
 	"rerun_all_later":        fsm.RerunsCanRepeatAllLater,
 }

@@ -145,6 +145,7 @@ func Execution(x *fsm.ExecutionInfo) *apiv1.Execution {
 		Build:                x.Build,
 		Stalled:              x.Stalled,
 		ParkedCalls:          int32(x.ParkedCalls),
+		ForwardOnly:          x.ForwardOnly,
 		StallReason:          ValidText(x.StallReason),
 		StallError:           Text(x.StallError),
 		Context:              x.Context.Map(),
@@ -256,6 +257,7 @@ func FillLeasedTask(m *apiv1.LeasedTask, l *fsm.Leased) {
 	m.Input = Text(l.Input)
 	m.ResponseMillis = int64(l.ResponseMillis)
 	m.Replay, m.Step, m.Inline, m.EntityState = l.Replay, l.Step, l.Inline, Text(l.EntityState)
+	m.Rules = apiv1.FunctionRules(l.Rules)
 	m.Traceparent, m.Tracestate = l.Context.Traceparent(), l.Context.State
 	m.IdempotencyKey, m.CompensatedKey, m.ValueSeed = l.Key.String(), l.CompensatedKey, l.ValueSeed.Bytes()
 	m.Checkpoint, m.Context = Text(l.Checkpoint), l.RequestContext.Map()

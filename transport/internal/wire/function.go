@@ -21,9 +21,9 @@ func AdvanceBody(task fsm.TaskID, lease fsm.Lease, r *apiv1.AdvanceReport, stepL
 	c := &fsm.AdvanceFunction{
 		Task: task, Lease: lease, Known: r.GetKnown(), Drops: r.GetDrops(), StepLease: stepLease,
 		Protocol: CommandProtocol(r.GetProtocol()), Interrupts: r.GetInterrupts(), Partial: r.GetPartial(),
-		Rules: fsm.FunctionRules(r.GetRules()), Strict: r.GetStrict(), CodeOrder: r.GetCodeOrder(),
+		Rules: fsm.FunctionRules(r.GetRules()), Strict: r.GetStrict(), CodeOrder: r.GetCodeOrder(), Clock: fsm.Millis(r.GetClockMillis()),
 	}
-	if rules := r.GetRules(); rules < 0 || rules > apiv1.FunctionRules_FUNCTION_RULES_V0_4 {
+	if rules := r.GetRules(); rules < 0 || rules > apiv1.FunctionRules_FUNCTION_RULES_V0_6 {
 		return nil, UnknownValue("rules", rules.Descriptor())
 	}
 	for _, n := range r.GetNotes() {
@@ -79,7 +79,7 @@ func commandCall(x *apiv1.NewCall) (c fsm.Call, err error) {
 		Shielded: x.Shielded, Interrupted: x.Interrupted, CompensatedBy: x.CompensatedBy, Replaces: x.Replaces,
 		Key: x.Key, Domain: x.Domain, Child: x.Child, Rejects: x.Rejects, Validated: x.Validated, Inline: x.Inline,
 		Branch: commandBranch(x), Strict: x.Strict, Repeats: x.Repeats, Conflict: fsm.KeyConflict(x.Conflict),
-		MayRepeat: x.MayRepeat, MovedValue: x.MovedValue,
+		MayRepeat: x.MayRepeat, MovedValue: x.MovedValue, RaiseErrors: x.RaiseErrors,
 	}
 	if x.Conflict < apiv1.NewCall_JOIN || x.Conflict > apiv1.NewCall_FAIL_IF_RUNNING {
 		return c, BadField("calls.conflict", "must be JOIN, FAIL or FAIL_IF_RUNNING")
@@ -111,7 +111,7 @@ func AdvanceResult(exec fsm.ExecID, a *fsm.Advanced) *apiv1.AdvanceResult {
 // Journal converts a page of a function's calls.
 func Journal(task string, page *fsm.CallPage) *apiv1.Journal {
 	m := &apiv1.Journal{TaskId: task, Entries: page.Entries, Next: page.Next, CodeOrder: page.CodeOrder, Calls: make([]*apiv1.RecordedCall, len(page.Calls))}
-	m.Rules = apiv1.FunctionRules(page.Rules)
+	m.Rules, m.BeganMillis = apiv1.FunctionRules(page.Rules), int64(page.Began)
 	for i := range page.Calls {
 		m.Calls[i] = Call(&page.Calls[i])
 	}
@@ -123,7 +123,7 @@ func Call(c *fsm.RecordedCall) *apiv1.RecordedCall {
 	m := &apiv1.RecordedCall{
 		Id: c.ID, Ref: c.Ref, Kind: apiv1.CallKind(c.Kind), Name: c.Name, Digest: c.Digest, Entry: c.Entry,
 		Retried: c.Retried, AfterFailure: c.AfterFailure, Handler: c.Handler, Held: c.Held, Undecided: c.Undecided, SameAs: c.SameAs,
-		Arrival: c.Arrival, DeliverAt: c.DeliverAt, Overtaken: c.Overtaken,
+		Arrival: c.Arrival, DeliverAt: c.DeliverAt, Overtaken: c.Overtaken, EndedMillis: int64(c.Ended), ClockMillis: int64(c.Clock),
 		Outcome: apiv1.RecordedCall_Outcome(c.Outcome), Reason: ValidText(c.Reason), Compensation: c.Compensation,
 		CompensatedBy: c.CompensatedBy, ChangedArguments: c.ChangedArguments, Cleanup: c.Cleanup, Unvalidated: c.Unvalidated, Inline: c.Inline,
 		Branch: Branch(c.Branch), Strict: c.Strict, Key: c.Key, UnknownOutcome: c.UnknownOutcome, Refused: c.Refused,

@@ -111,7 +111,7 @@ func matches(ctx context.Context, n *node.Node, l *fsm.Leased) (bool, error) {
 	if err != nil || len(list) == 0 {
 		return err == nil, err
 	}
-	fail := &fsm.FailTask{Task: l.Task, Lease: l.Lease, Terminal: true, Worker: l.Worker, Reason: fsm.Mismatch("input", l.Schema, list)}
+	fail := &fsm.FailTask{Task: l.Task, Lease: l.Lease, Terminal: true, Neutral: true, Worker: l.Worker, Reason: fsm.Mismatch("input", l.Schema, list)}
 	n.Async(ctx, gate.Proposal{Body: fail, Internal: true}, func(_ fsm.Outcome, err error) {
 		if err != nil {
 			n.Deps.Log.Debug("failed to report an invalid task input", "task", fail.Task.String(), "err", err)

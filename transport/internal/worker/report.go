@@ -21,7 +21,7 @@ func FailureForOversizeOutput(report fsm.Body, refused error) (*fsm.FailTask, er
 	if !errors.As(refused, &r) || r.Code != fsm.TooLarge && !strings.Contains(r.Message, "nested deeper") {
 		return nil, nil
 	}
-	fail := &fsm.FailTask{Reason: "The output cannot be stored: " + r.Message, Terminal: true}
+	fail := &fsm.FailTask{Reason: "The output cannot be stored: " + r.Message, Terminal: true, Neutral: true}
 	if !copyLease(fail, report) {
 		return nil, nil
 	}

@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file pawl/api/v1/function.proto.
  */
 export const file_pawl_api_v1_function: GenFile = /*@__PURE__*/
-  fileDesc("ChpwYXdsL2FwaS92MS9mdW5jdGlvbi5wcm90bxILcGF3bC5hcGkudjEihQIKF1JlZ2lzdGVyRnVuY3Rpb25SZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHdmVyc2lvbhgCIAEoBRIQCghwcm90b2NvbBgDIAEoDRIqCgh0cmlnZ2VycxgEIAEoCzIYLnBhd2wuYXBpLnYxLlRyaWdnZXJMaXN0EjEKCHJlcXVlc3RzGAUgAygLMh8ucGF3bC5hcGkudjEuUmVxdWVzdERlY2xhcmF0aW9uEg4KBmVudGl0eRgGIAEoCRIqCgR0b29sGAcgASgLMhwucGF3bC5hcGkudjEuVG9vbERlY2xhcmF0aW9uEg4KBnN0cmljdBgPIAEoCBIOCgZkb21haW4YPCABKAkiZAoPVG9vbERlY2xhcmF0aW9uEg8KB2VuYWJsZWQYASABKAgSEwoLZGVzY3JpcHRpb24YAiABKAkSFAoMaW5wdXRfc2NoZW1hGAMgASgJEhUKDW91dHB1dF9zY2hlbWEYBCABKAkiXgoSUmVxdWVzdERlY2xhcmF0aW9uEgwKBG5hbWUYASABKAkSDgoGc3RhcnRzGAIgASgIEioKBHRvb2wYAyABKAsyHC5wYXdsLmFwaS52MS5Ub29sRGVjbGFyYXRpb24iqAEKGFJlZ2lzdGVyRnVuY3Rpb25SZXNwb25zZRIQCghleGlzdGluZxgBIAEoCBIQCghwb3NpdGlvbhgCIAEoCRIQCghwcm90b2NvbBgDIAEoDRIqCgh0cmlnZ2VycxgEIAMoCzIYLnBhd2wuYXBpLnYxLkRlY2xhcmF0aW9uEioKCHNldHRpbmdzGDwgAygLMhgucGF3bC5hcGkudjEuRGVjbGFyYXRpb24iNQoLVHJpZ2dlckxpc3QSJgoIdHJpZ2dlcnMYASADKAsyFC5wYXdsLmFwaS52MS5UcmlnZ2VyInUKB1RyaWdnZXISDAoEbmFtZRgBIAEoCRIoCgRjcm9uGAIgASgLMhgucGF3bC5hcGkudjEuQ3JvblRyaWdnZXJIABIqCgVldmVudBgDIAEoCzIZLnBhd2wuYXBpLnYxLkV2ZW50VHJpZ2dlckgAQgYKBGtpbmQieAoLQ3JvblRyaWdnZXISEgoKZXhwcmVzc2lvbhgBIAEoCRIMCgR6b25lGAIgASgJEg0KBWlucHV0GAMgASgJEg8KB292ZXJsYXAYBCABKAkSDwoHY2F0Y2h1cBgFIAEoCRIWCg5qaXR0ZXJfc2Vjb25kcxgGIAEoBSI9CgxFdmVudFRyaWdnZXISDQoFZXZlbnQYASABKAkSEQoJY29uZGl0aW9uGAIgASgJEgsKA2tleRgDIAEoCSLTAQoLRGVjbGFyYXRpb24SDAoEbmFtZRgBIAEoCRItCgVzdGF0ZRgCIAEoDjIeLnBhd2wuYXBpLnYxLkRlY2xhcmF0aW9uLlN0YXRlEg8KB3dhcm5pbmcYAyABKAkidgoFU3RhdGUSFQoRU1RBVEVfVU5TUEVDSUZJRUQQABIKCgZBQ1RJVkUQARIKCgZFRElURUQQAhIKCgZQQVVTRUQQAxILCgdERUxFVEVEEAQSDAoIT1VUREFURUQQBRIKCgZERU5JRUQQBhILCgdTS0lQUEVEEAciUAoUUmVnaXN0ZXJTdGVwc1JlcXVlc3QSKAoFc3RlcHMYASADKAsyGS5wYXdsLmFwaS52MS5TdGVwRGVmYXVsdHMSDgoGZG9tYWluGDwgASgJIooECgxTdGVwRGVmYXVsdHMSDAoEbmFtZRgBIAEoCRIUCgdyZXRyaWVzGAIgASgFSACIAQESIAoTcmV0cnlfZGVsYXlfc2Vjb25kcxgDIAEoBUgBiAEBEiQKF21heF9yZXRyeV9kZWxheV9zZWNvbmRzGAQgASgFSAKIAQESMgoHYmFja29mZhgFIAEoDjIhLnBhd2wuYXBpLnYxLlN0ZXBEZWZhdWx0cy5CYWNrb2ZmEhwKD3RpbWVvdXRfc2Vjb25kcxgGIAEoBUgDiAEBEiIKFXRvdGFsX3RpbWVvdXRfc2Vjb25kcxgHIAEoBUgEiAEBEiUKGHByb2dyZXNzX3RpbWVvdXRfc2Vjb25kcxgIIAEoBUgFiAEBEhEKBHBhcmsYCSABKAhIBogBASJKCgdCYWNrb2ZmEhcKE0JBQ0tPRkZfVU5TUEVDSUZJRUQQABIJCgVGSVhFRBABEgoKBkxJTkVBUhACEg8KC0VYUE9ORU5USUFMEANCCgoIX3JldHJpZXNCFgoUX3JldHJ5X2RlbGF5X3NlY29uZHNCGgoYX21heF9yZXRyeV9kZWxheV9zZWNvbmRzQhIKEF90aW1lb3V0X3NlY29uZHNCGAoWX3RvdGFsX3RpbWVvdXRfc2Vjb25kc0IbChlfcHJvZ3Jlc3NfdGltZW91dF9zZWNvbmRzQgcKBV9wYXJrIlkKFVJlZ2lzdGVyU3RlcHNSZXNwb25zZRIuCgxkZWNsYXJhdGlvbnMYASADKAsyGC5wYXdsLmFwaS52MS5EZWNsYXJhdGlvbhIQCghwb3NpdGlvbhgCIAEoCSJEChNMaXN0VHJpZ2dlcnNSZXF1ZXN0EgwKBG5hbWUYASABKAkSHwoEcmVhZBgCIAEoCzIRLnBhd2wuYXBpLnYxLlJlYWQiWAoUTGlzdFRyaWdnZXJzUmVzcG9uc2USLgoIdHJpZ2dlcnMYASADKAsyHC5wYXdsLmFwaS52MS5EZWNsYXJlZFRyaWdnZXISEAoIcG9zaXRpb24YAiABKAkifQoPRGVjbGFyZWRUcmlnZ2VyEgwKBG5hbWUYASABKAkSDAoEa2luZBgCIAEoCRItCgVzdGF0ZRgDIAEoDjIeLnBhd2wuYXBpLnYxLkRlY2xhcmF0aW9uLlN0YXRlEg4KBnNvdXJjZRgEIAEoCRIPCgdyZW1vdmVkGAUgASgIIhUKE0xpc3RGZWF0dXJlc1JlcXVlc3QiKAoUTGlzdEZlYXR1cmVzUmVzcG9uc2USEAoIZmVhdHVyZXMYASADKAkiVwoQTGlzdENhbGxzUmVxdWVzdBIUCgxleGVjdXRpb25faWQYASABKAkSDAoEZnJvbRgCIAEoDRIfCgRyZWFkGAMgASgLMhEucGF3bC5hcGkudjEuUmVhZCJMChFMaXN0Q2FsbHNSZXNwb25zZRIlCgdqb3VybmFsGAEgASgLMhQucGF3bC5hcGkudjEuSm91cm5hbBIQCghwb3NpdGlvbhgCIAEoCSLIBQoHTmV3Q2FsbBILCgNyZWYYASABKAkSIwoEa2luZBgCIAEoDjIVLnBhd2wuYXBpLnYxLkNhbGxLaW5kEgwKBG5hbWUYAyABKAkSDgoGZGlnZXN0GAQgASgGEg0KBWlucHV0GAUgASgJEg0KBWxvY2FsGAYgASgIEhQKDGNvbXBlbnNhdGlvbhgHIAEoCBIPCgd2ZXJzaW9uGAggASgFEg4KBm1pbGxpcxgJIAEoAxIpCgV1bnRpbBgKIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEAoIc2hpZWxkZWQYCyABKAgSFgoOY29tcGVuc2F0ZWRfYnkYDCABKAkSEwoLaW50ZXJydXB0ZWQYDSABKAgSEAoIcmVwbGFjZXMYDiABKAkSCwoDa2V5GA8gASgJEg4KBmRvbWFpbhgQIAEoCRIPCgdyZXF1ZXN0GBEgASgJEg8KB3JlamVjdHMYEiABKAgSDQoFY2hpbGQYEyABKAgSEQoJdmFsaWRhdGVkGBQgASgIEg4KBmlubGluZRgVIAEoCBIoCgZicmFuY2gYFiADKAsyGC5wYXdsLmFwaS52MS5CcmFuY2hMZXZlbBIUCgxicmFuY2hfa25vd24YFyABKAgSDgoGam9pbmVkGBggASgIEhQKDHNlZW5fZmFpbHVyZRgZIAEoDRIPCgdoYW5kbGVyGBogASgIEg4KBnN0cmljdBgbIAEoCBIPCgdyZXBlYXRzGBwgASgJEjIKCGNvbmZsaWN0GB0gASgOMiAucGF3bC5hcGkudjEuTmV3Q2FsbC5LZXlDb25mbGljdBISCgptYXlfcmVwZWF0GB4gASgJEhMKC21vdmVkX3ZhbHVlGB8gASgIIjYKC0tleUNvbmZsaWN0EggKBEpPSU4QABIICgRGQUlMEAESEwoPRkFJTF9JRl9SVU5OSU5HEAIiywUKDFJlY29yZGVkQ2FsbBIKCgJpZBgBIAEoDRILCgNyZWYYAiABKAkSIwoEa2luZBgDIAEoDjIVLnBhd2wuYXBpLnYxLkNhbGxLaW5kEgwKBG5hbWUYBCABKAkSDgoGZGlnZXN0GAUgASgGEjIKB291dGNvbWUYBiABKA4yIS5wYXdsLmFwaS52MS5SZWNvcmRlZENhbGwuT3V0Y29tZRINCgVlbnRyeRgHIAEoDRIOCgZvdXRwdXQYCCABKAkSDgoGcmVhc29uGAkgASgJEhQKDGNvbXBlbnNhdGlvbhgKIAEoCBIWCg5jb21wZW5zYXRlZF9ieRgLIAEoCRIZChFjaGFuZ2VkX2FyZ3VtZW50cxgMIAEoCBIPCgdjbGVhbnVwGA0gASgIEg8KB3JlcXVlc3QYDiABKAkSEwoLdW52YWxpZGF0ZWQYDyABKAgSDgoGaW5saW5lGBAgASgIEigKBmJyYW5jaBgRIAMoCzIYLnBhd2wuYXBpLnYxLkJyYW5jaExldmVsEg4KBnN0cmljdBgSIAEoCBILCgNrZXkYEyABKAkSFwoPdW5rbm93bl9vdXRjb21lGBQgASgIEg8KB3JldHJpZWQYFSABKAgSFQoNYWZ0ZXJfZmFpbHVyZRgWIAEoCBIPCgdoYW5kbGVyGBcgASgIEg8KB3JlZnVzZWQYGCABKAgSDAoEaGVsZBgZIAEoCBIRCgl1bmRlY2lkZWQYGiABKAgSDwoHc2FtZV9hcxgbIAEoCRIPCgdhcnJpdmFsGCggASgNEhIKCmRlbGl2ZXJfYXQYKSABKA0SEQoJb3ZlcnRha2VuGEogASgIIlgKB091dGNvbWUSCAoET1BFThAAEg0KCUNPTVBMRVRFRBABEgoKBkZBSUxFRBACEg0KCVRJTUVEX09VVBADEgwKCENBTkNFTEVEEAQSCwoHRFJPUFBFRBAFIs0BCgdKb3VybmFsEg8KB3Rhc2tfaWQYASABKAkSDwoHZW50cmllcxgCIAEoDRIoCgVjYWxscxgDIAMoCzIZLnBhd2wuYXBpLnYxLlJlY29yZGVkQ2FsbBIMCgRuZXh0GAQgASgNEikKBmNhbGxlchgFIAEoCzIZLnBhd2wuYXBpLnYxLklubGluZUNhbGxlchIpCgVydWxlcxgGIAEoDjIaLnBhd2wuYXBpLnYxLkZ1bmN0aW9uUnVsZXMSEgoKY29kZV9vcmRlchgHIAEoCCJgCgxJbmxpbmVDYWxsZXISDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgFEg0KBWlucHV0GAMgASgJEhIKCnZhbHVlX3NlZWQYBCABKAwSDgoGbG9hZGVkGAUgASgIIpwECg1BZHZhbmNlUmVwb3J0Eg0KBWtub3duGAEgASgNEiUKBGRvbmUYAiABKAsyFy5wYXdsLmFwaS52MS5TdGVwUmVzdWx0EiMKBWNhbGxzGAMgAygLMhQucGF3bC5hcGkudjEuTmV3Q2FsbBINCgVkcm9wcxgEIAMoCRIvCgdzdXNwZW5kGAUgASgLMhwucGF3bC5hcGkudjEuU3VzcGVuZEZ1bmN0aW9uSAASLQoGcmV0dXJuGAYgASgLMhsucGF3bC5hcGkudjEuUmV0dXJuRnVuY3Rpb25IABIpCgRmYWlsGAcgASgLMhkucGF3bC5hcGkudjEuRmFpbEZ1bmN0aW9uSAASLwoIY2FuY2VsZWQYCCABKAsyGy5wYXdsLmFwaS52MS5DYW5jZWxGdW5jdGlvbkgAEjEKCGNvbnRpbnVlGAkgASgLMh0ucGF3bC5hcGkudjEuQ29udGludWVGdW5jdGlvbkgAEhAKCHByb3RvY29sGAogASgNEhIKCmludGVycnVwdHMYCyADKAkSJAoFbm90ZXMYDCADKAsyFS5wYXdsLmFwaS52MS5DYWxsTm90ZRIPCgdwYXJ0aWFsGA0gASgIEikKBXJ1bGVzGA4gASgOMhoucGF3bC5hcGkudjEuRnVuY3Rpb25SdWxlcxIOCgZzdHJpY3QYDyABKAgSEgoKY29kZV9vcmRlchhKIAEoCEIGCgR0aGVuIvMBCghDYWxsTm90ZRILCgNyZWYYASABKAkSKAoEa2luZBgCIAEoDjIaLnBhd2wuYXBpLnYxLkNhbGxOb3RlLktpbmQSDgoGcmVhc29uGAMgASgJEhIKCmRlbGl2ZXJfYXQYCiABKA0iiwEKBEtpbmQSFAoQS0lORF9VTlNQRUNJRklFRBAAEhUKEUNIQU5HRURfQVJHVU1FTlRTEAESCwoHQ0xFQU5VUBACEhMKD1JFSkVDVEVEX1NJR05BTBADEgoKBlVOVVNFRBAEEgwKCEFDQ0VQVEVEEAUSCwoHUkVBQ0hFRBAGEg0KCVJFT1JERVJFRBAHIjwKClN0ZXBSZXN1bHQSDwoHdGFza19pZBgBIAEoCRINCgVsZWFzZRgCIAEoBBIOCgZvdXRwdXQYAyABKAkiEQoPU3VzcGVuZEZ1bmN0aW9uIk0KDlJldHVybkZ1bmN0aW9uEg4KBm91dHB1dBgBIAEoCRIUCgxlbnRpdHlfc3RhdGUYAiABKAkSFQoNZGVsZXRlX2VudGl0eRgDIAEoCCJoCgxGYWlsRnVuY3Rpb24SDgoGcmVhc29uGAEgASgJEg4KBm91dHB1dBgCIAEoCRINCgVjYXVzZRgDIAEoCRIRCgl1bmhhbmRsZWQYBCADKAkSFgoOaW5wdXRfcmVqZWN0ZWQYDyABKAgiEAoOQ2FuY2VsRnVuY3Rpb24ilwEKEENvbnRpbnVlRnVuY3Rpb24SDQoFaW5wdXQYASABKAkSQgoNY29tcGVuc2F0aW9ucxgCIAEoDjIrLnBhd2wuYXBpLnYxLkNvbnRpbnVlRnVuY3Rpb24uQ29tcGVuc2F0aW9ucyIwCg1Db21wZW5zYXRpb25zEggKBEhPTEQQABIICgRLRUVQEAESCwoHRElTQ0FSRBACIlsKDUFkdmFuY2VSZXN1bHQSDwoHZW50cmllcxgBIAEoDRIQCghyZWxlYXNlZBgCIAEoCBInCgVjYWxscxgDIAMoCzIYLnBhd2wuYXBpLnYxLkNhbGxSZWNlaXB0IoABCgtDYWxsUmVjZWlwdBIKCgJpZBgBIAEoDRIPCgd0YXNrX2lkGAIgASgJEg0KBWxlYXNlGAMgASgEEhcKD3Jlc3BvbnNlX21pbGxpcxgEIAEoAxIXCg9pZGVtcG90ZW5jeV9rZXkYBSABKAkSEwoLdHJhY2VwYXJlbnQYBiABKAkicAoKUmVhZFJlcG9ydBIMCgRmcm9tGAEgASgNEhMKC2Fib3ZlX2VudHJ5GAIgASgNEhAKCHByb3RvY29sGAMgASgNEhYKDmZ1bmN0aW9uX2xlYXNlGAQgASgEEhUKDW9yZGVyZWRfaW5ib3gYCiABKAgq3AIKCENhbGxLaW5kEhkKFUNBTExfS0lORF9VTlNQRUNJRklFRBAAEhIKDkNBTExfS0lORF9TVEVQEAESEgoOQ0FMTF9LSU5EX1RBU0sQAhITCg9DQUxMX0tJTkRfQ0hJTEQQAxITCg9DQUxMX0tJTkRfU1RBUlQQBBITCg9DQUxMX0tJTkRfU0xFRVAQBRIUChBDQUxMX0tJTkRfU0lHTkFMEAYSEwoPQ0FMTF9LSU5EX1ZBTFVFEAcSEwoPQ0FMTF9LSU5EX1NUQVRFEAgSGgoWQ0FMTF9LSU5EX0NPTVBFTlNBVElPThAJEhoKFkNBTExfS0lORF9DQU5DRUxMQVRJT04QChIVChFDQUxMX0tJTkRfUkVRVUVTVBALEhMKD0NBTExfS0lORF9SRVBMWRAMEhYKEkNBTExfS0lORF9DQUxMQkFDSxANEhIKDkNBTExfS0lORF9TRU5EEA4qYQoNRnVuY3Rpb25SdWxlcxIeChpGVU5DVElPTl9SVUxFU19VTlNQRUNJRklFRBAAEhcKE0ZVTkNUSU9OX1JVTEVTX1YwXzMQARIXChNGVU5DVElPTl9SVUxFU19WMF80EAIyxQMKD0Z1bmN0aW9uU2VydmljZRJcCghSZWdpc3RlchIkLnBhd2wuYXBpLnYxLlJlZ2lzdGVyRnVuY3Rpb25SZXF1ZXN0GiUucGF3bC5hcGkudjEuUmVnaXN0ZXJGdW5jdGlvblJlc3BvbnNlIgOQAgISWwoNUmVnaXN0ZXJTdGVwcxIhLnBhd2wuYXBpLnYxLlJlZ2lzdGVyU3RlcHNSZXF1ZXN0GiIucGF3bC5hcGkudjEuUmVnaXN0ZXJTdGVwc1Jlc3BvbnNlIgOQAgISVAoIVHJpZ2dlcnMSIC5wYXdsLmFwaS52MS5MaXN0VHJpZ2dlcnNSZXF1ZXN0GiEucGF3bC5hcGkudjEuTGlzdFRyaWdnZXJzUmVzcG9uc2UiA5ACARJUCghGZWF0dXJlcxIgLnBhd2wuYXBpLnYxLkxpc3RGZWF0dXJlc1JlcXVlc3QaIS5wYXdsLmFwaS52MS5MaXN0RmVhdHVyZXNSZXNwb25zZSIDkAIBEksKBUNhbGxzEh0ucGF3bC5hcGkudjEuTGlzdENhbGxzUmVxdWVzdBoeLnBhd2wuYXBpLnYxLkxpc3RDYWxsc1Jlc3BvbnNlIgOQAgFCNFoyZ2l0aHViLmNvbS9wYXdsaHEvcGF3bC9wcm90by9nZW4vcGF3bC9hcGkvdjE7YXBpdjFiBnByb3RvMw", [file_google_protobuf_timestamp, file_pawl_api_v1_call, file_pawl_api_v1_common]);
+  fileDesc("ChpwYXdsL2FwaS92MS9mdW5jdGlvbi5wcm90bxILcGF3bC5hcGkudjEizAIKF1JlZ2lzdGVyRnVuY3Rpb25SZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHdmVyc2lvbhgCIAEoBRIQCghwcm90b2NvbBgDIAEoDRIqCgh0cmlnZ2VycxgEIAEoCzIYLnBhd2wuYXBpLnYxLlRyaWdnZXJMaXN0EjEKCHJlcXVlc3RzGAUgAygLMh8ucGF3bC5hcGkudjEuUmVxdWVzdERlY2xhcmF0aW9uEg4KBmVudGl0eRgGIAEoCRIqCgR0b29sGAcgASgLMhwucGF3bC5hcGkudjEuVG9vbERlY2xhcmF0aW9uEg4KBnN0cmljdBgPIAEoCBIOCgZkb21haW4YPCABKAkSFAoMZm9yd2FyZF9vbmx5GEsgASgIEi8KCHNldHRpbmdzGEwgASgLMh0ucGF3bC5hcGkudjEuRnVuY3Rpb25TZXR0aW5ncyJwChBGdW5jdGlvblNldHRpbmdzEhoKEnRpbWVfbGltaXRfc2Vjb25kcxgBIAEoAxIVCg1tYXNrZWRfZmllbGRzGAIgAygJEhMKC2Rlc2NyaXB0aW9uGAMgASgJEhQKDGlucHV0X3NjaGVtYRgEIAEoCSJkCg9Ub29sRGVjbGFyYXRpb24SDwoHZW5hYmxlZBgBIAEoCBITCgtkZXNjcmlwdGlvbhgCIAEoCRIUCgxpbnB1dF9zY2hlbWEYAyABKAkSFQoNb3V0cHV0X3NjaGVtYRgEIAEoCSJeChJSZXF1ZXN0RGVjbGFyYXRpb24SDAoEbmFtZRgBIAEoCRIOCgZzdGFydHMYAiABKAgSKgoEdG9vbBgDIAEoCzIcLnBhd2wuYXBpLnYxLlRvb2xEZWNsYXJhdGlvbiKoAQoYUmVnaXN0ZXJGdW5jdGlvblJlc3BvbnNlEhAKCGV4aXN0aW5nGAEgASgIEhAKCHBvc2l0aW9uGAIgASgJEhAKCHByb3RvY29sGAMgASgNEioKCHRyaWdnZXJzGAQgAygLMhgucGF3bC5hcGkudjEuRGVjbGFyYXRpb24SKgoIc2V0dGluZ3MYPCADKAsyGC5wYXdsLmFwaS52MS5EZWNsYXJhdGlvbiI1CgtUcmlnZ2VyTGlzdBImCgh0cmlnZ2VycxgBIAMoCzIULnBhd2wuYXBpLnYxLlRyaWdnZXIidQoHVHJpZ2dlchIMCgRuYW1lGAEgASgJEigKBGNyb24YAiABKAsyGC5wYXdsLmFwaS52MS5Dcm9uVHJpZ2dlckgAEioKBWV2ZW50GAMgASgLMhkucGF3bC5hcGkudjEuRXZlbnRUcmlnZ2VySABCBgoEa2luZCJ4CgtDcm9uVHJpZ2dlchISCgpleHByZXNzaW9uGAEgASgJEgwKBHpvbmUYAiABKAkSDQoFaW5wdXQYAyABKAkSDwoHb3ZlcmxhcBgEIAEoCRIPCgdjYXRjaHVwGAUgASgJEhYKDmppdHRlcl9zZWNvbmRzGAYgASgFIj0KDEV2ZW50VHJpZ2dlchINCgVldmVudBgBIAEoCRIRCgljb25kaXRpb24YAiABKAkSCwoDa2V5GAMgASgJItMBCgtEZWNsYXJhdGlvbhIMCgRuYW1lGAEgASgJEi0KBXN0YXRlGAIgASgOMh4ucGF3bC5hcGkudjEuRGVjbGFyYXRpb24uU3RhdGUSDwoHd2FybmluZxgDIAEoCSJ2CgVTdGF0ZRIVChFTVEFURV9VTlNQRUNJRklFRBAAEgoKBkFDVElWRRABEgoKBkVESVRFRBACEgoKBlBBVVNFRBADEgsKB0RFTEVURUQQBBIMCghPVVREQVRFRBAFEgoKBkRFTklFRBAGEgsKB1NLSVBQRUQQByJQChRSZWdpc3RlclN0ZXBzUmVxdWVzdBIoCgVzdGVwcxgBIAMoCzIZLnBhd2wuYXBpLnYxLlN0ZXBEZWZhdWx0cxIOCgZkb21haW4YPCABKAkiigQKDFN0ZXBEZWZhdWx0cxIMCgRuYW1lGAEgASgJEhQKB3JldHJpZXMYAiABKAVIAIgBARIgChNyZXRyeV9kZWxheV9zZWNvbmRzGAMgASgFSAGIAQESJAoXbWF4X3JldHJ5X2RlbGF5X3NlY29uZHMYBCABKAVIAogBARIyCgdiYWNrb2ZmGAUgASgOMiEucGF3bC5hcGkudjEuU3RlcERlZmF1bHRzLkJhY2tvZmYSHAoPdGltZW91dF9zZWNvbmRzGAYgASgFSAOIAQESIgoVdG90YWxfdGltZW91dF9zZWNvbmRzGAcgASgFSASIAQESJQoYcHJvZ3Jlc3NfdGltZW91dF9zZWNvbmRzGAggASgFSAWIAQESEQoEcGFyaxgJIAEoCEgGiAEBIkoKB0JhY2tvZmYSFwoTQkFDS09GRl9VTlNQRUNJRklFRBAAEgkKBUZJWEVEEAESCgoGTElORUFSEAISDwoLRVhQT05FTlRJQUwQA0IKCghfcmV0cmllc0IWChRfcmV0cnlfZGVsYXlfc2Vjb25kc0IaChhfbWF4X3JldHJ5X2RlbGF5X3NlY29uZHNCEgoQX3RpbWVvdXRfc2Vjb25kc0IYChZfdG90YWxfdGltZW91dF9zZWNvbmRzQhsKGV9wcm9ncmVzc190aW1lb3V0X3NlY29uZHNCBwoFX3BhcmsiWQoVUmVnaXN0ZXJTdGVwc1Jlc3BvbnNlEi4KDGRlY2xhcmF0aW9ucxgBIAMoCzIYLnBhd2wuYXBpLnYxLkRlY2xhcmF0aW9uEhAKCHBvc2l0aW9uGAIgASgJIkQKE0xpc3RUcmlnZ2Vyc1JlcXVlc3QSDAoEbmFtZRgBIAEoCRIfCgRyZWFkGAIgASgLMhEucGF3bC5hcGkudjEuUmVhZCJYChRMaXN0VHJpZ2dlcnNSZXNwb25zZRIuCgh0cmlnZ2VycxgBIAMoCzIcLnBhd2wuYXBpLnYxLkRlY2xhcmVkVHJpZ2dlchIQCghwb3NpdGlvbhgCIAEoCSJ9Cg9EZWNsYXJlZFRyaWdnZXISDAoEbmFtZRgBIAEoCRIMCgRraW5kGAIgASgJEi0KBXN0YXRlGAMgASgOMh4ucGF3bC5hcGkudjEuRGVjbGFyYXRpb24uU3RhdGUSDgoGc291cmNlGAQgASgJEg8KB3JlbW92ZWQYBSABKAgiFQoTTGlzdEZlYXR1cmVzUmVxdWVzdCIoChRMaXN0RmVhdHVyZXNSZXNwb25zZRIQCghmZWF0dXJlcxgBIAMoCSJXChBMaXN0Q2FsbHNSZXF1ZXN0EhQKDGV4ZWN1dGlvbl9pZBgBIAEoCRIMCgRmcm9tGAIgASgNEh8KBHJlYWQYAyABKAsyES5wYXdsLmFwaS52MS5SZWFkIkwKEUxpc3RDYWxsc1Jlc3BvbnNlEiUKB2pvdXJuYWwYASABKAsyFC5wYXdsLmFwaS52MS5Kb3VybmFsEhAKCHBvc2l0aW9uGAIgASgJIt4FCgdOZXdDYWxsEgsKA3JlZhgBIAEoCRIjCgRraW5kGAIgASgOMhUucGF3bC5hcGkudjEuQ2FsbEtpbmQSDAoEbmFtZRgDIAEoCRIOCgZkaWdlc3QYBCABKAYSDQoFaW5wdXQYBSABKAkSDQoFbG9jYWwYBiABKAgSFAoMY29tcGVuc2F0aW9uGAcgASgIEg8KB3ZlcnNpb24YCCABKAUSDgoGbWlsbGlzGAkgASgDEikKBXVudGlsGAogASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIQCghzaGllbGRlZBgLIAEoCBIWCg5jb21wZW5zYXRlZF9ieRgMIAEoCRITCgtpbnRlcnJ1cHRlZBgNIAEoCBIQCghyZXBsYWNlcxgOIAEoCRILCgNrZXkYDyABKAkSDgoGZG9tYWluGBAgASgJEg8KB3JlcXVlc3QYESABKAkSDwoHcmVqZWN0cxgSIAEoCBINCgVjaGlsZBgTIAEoCBIRCgl2YWxpZGF0ZWQYFCABKAgSDgoGaW5saW5lGBUgASgIEigKBmJyYW5jaBgWIAMoCzIYLnBhd2wuYXBpLnYxLkJyYW5jaExldmVsEhQKDGJyYW5jaF9rbm93bhgXIAEoCBIOCgZqb2luZWQYGCABKAgSFAoMc2Vlbl9mYWlsdXJlGBkgASgNEg8KB2hhbmRsZXIYGiABKAgSDgoGc3RyaWN0GBsgASgIEg8KB3JlcGVhdHMYHCABKAkSMgoIY29uZmxpY3QYHSABKA4yIC5wYXdsLmFwaS52MS5OZXdDYWxsLktleUNvbmZsaWN0EhIKCm1heV9yZXBlYXQYHiABKAkSEwoLbW92ZWRfdmFsdWUYHyABKAgSFAoMcmFpc2VfZXJyb3JzGEsgASgIIjYKC0tleUNvbmZsaWN0EggKBEpPSU4QABIICgRGQUlMEAESEwoPRkFJTF9JRl9SVU5OSU5HEAIi9wUKDFJlY29yZGVkQ2FsbBIKCgJpZBgBIAEoDRILCgNyZWYYAiABKAkSIwoEa2luZBgDIAEoDjIVLnBhd2wuYXBpLnYxLkNhbGxLaW5kEgwKBG5hbWUYBCABKAkSDgoGZGlnZXN0GAUgASgGEjIKB291dGNvbWUYBiABKA4yIS5wYXdsLmFwaS52MS5SZWNvcmRlZENhbGwuT3V0Y29tZRINCgVlbnRyeRgHIAEoDRIOCgZvdXRwdXQYCCABKAkSDgoGcmVhc29uGAkgASgJEhQKDGNvbXBlbnNhdGlvbhgKIAEoCBIWCg5jb21wZW5zYXRlZF9ieRgLIAEoCRIZChFjaGFuZ2VkX2FyZ3VtZW50cxgMIAEoCBIPCgdjbGVhbnVwGA0gASgIEg8KB3JlcXVlc3QYDiABKAkSEwoLdW52YWxpZGF0ZWQYDyABKAgSDgoGaW5saW5lGBAgASgIEigKBmJyYW5jaBgRIAMoCzIYLnBhd2wuYXBpLnYxLkJyYW5jaExldmVsEg4KBnN0cmljdBgSIAEoCBILCgNrZXkYEyABKAkSFwoPdW5rbm93bl9vdXRjb21lGBQgASgIEg8KB3JldHJpZWQYFSABKAgSFQoNYWZ0ZXJfZmFpbHVyZRgWIAEoCBIPCgdoYW5kbGVyGBcgASgIEg8KB3JlZnVzZWQYGCABKAgSDAoEaGVsZBgZIAEoCBIRCgl1bmRlY2lkZWQYGiABKAgSDwoHc2FtZV9hcxgbIAEoCRIPCgdhcnJpdmFsGCggASgNEhIKCmRlbGl2ZXJfYXQYKSABKA0SEQoJb3ZlcnRha2VuGEogASgIEhQKDGVuZGVkX21pbGxpcxhLIAEoAxIUCgxjbG9ja19taWxsaXMYTCABKAMiWAoHT3V0Y29tZRIICgRPUEVOEAASDQoJQ09NUExFVEVEEAESCgoGRkFJTEVEEAISDQoJVElNRURfT1VUEAMSDAoIQ0FOQ0VMRUQQBBILCgdEUk9QUEVEEAUi4wEKB0pvdXJuYWwSDwoHdGFza19pZBgBIAEoCRIPCgdlbnRyaWVzGAIgASgNEigKBWNhbGxzGAMgAygLMhkucGF3bC5hcGkudjEuUmVjb3JkZWRDYWxsEgwKBG5leHQYBCABKA0SKQoGY2FsbGVyGAUgASgLMhkucGF3bC5hcGkudjEuSW5saW5lQ2FsbGVyEikKBXJ1bGVzGAYgASgOMhoucGF3bC5hcGkudjEuRnVuY3Rpb25SdWxlcxISCgpjb2RlX29yZGVyGAcgASgIEhQKDGJlZ2FuX21pbGxpcxhLIAEoAyJgCgxJbmxpbmVDYWxsZXISDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgFEg0KBWlucHV0GAMgASgJEhIKCnZhbHVlX3NlZWQYBCABKAwSDgoGbG9hZGVkGAUgASgIIrIECg1BZHZhbmNlUmVwb3J0Eg0KBWtub3duGAEgASgNEiUKBGRvbmUYAiABKAsyFy5wYXdsLmFwaS52MS5TdGVwUmVzdWx0EiMKBWNhbGxzGAMgAygLMhQucGF3bC5hcGkudjEuTmV3Q2FsbBINCgVkcm9wcxgEIAMoCRIvCgdzdXNwZW5kGAUgASgLMhwucGF3bC5hcGkudjEuU3VzcGVuZEZ1bmN0aW9uSAASLQoGcmV0dXJuGAYgASgLMhsucGF3bC5hcGkudjEuUmV0dXJuRnVuY3Rpb25IABIpCgRmYWlsGAcgASgLMhkucGF3bC5hcGkudjEuRmFpbEZ1bmN0aW9uSAASLwoIY2FuY2VsZWQYCCABKAsyGy5wYXdsLmFwaS52MS5DYW5jZWxGdW5jdGlvbkgAEjEKCGNvbnRpbnVlGAkgASgLMh0ucGF3bC5hcGkudjEuQ29udGludWVGdW5jdGlvbkgAEhAKCHByb3RvY29sGAogASgNEhIKCmludGVycnVwdHMYCyADKAkSJAoFbm90ZXMYDCADKAsyFS5wYXdsLmFwaS52MS5DYWxsTm90ZRIPCgdwYXJ0aWFsGA0gASgIEikKBXJ1bGVzGA4gASgOMhoucGF3bC5hcGkudjEuRnVuY3Rpb25SdWxlcxIOCgZzdHJpY3QYDyABKAgSEgoKY29kZV9vcmRlchhKIAEoCBIUCgxjbG9ja19taWxsaXMYSyABKANCBgoEdGhlbiLzAQoIQ2FsbE5vdGUSCwoDcmVmGAEgASgJEigKBGtpbmQYAiABKA4yGi5wYXdsLmFwaS52MS5DYWxsTm90ZS5LaW5kEg4KBnJlYXNvbhgDIAEoCRISCgpkZWxpdmVyX2F0GAogASgNIosBCgRLaW5kEhQKEEtJTkRfVU5TUEVDSUZJRUQQABIVChFDSEFOR0VEX0FSR1VNRU5UUxABEgsKB0NMRUFOVVAQAhITCg9SRUpFQ1RFRF9TSUdOQUwQAxIKCgZVTlVTRUQQBBIMCghBQ0NFUFRFRBAFEgsKB1JFQUNIRUQQBhINCglSRU9SREVSRUQQByI8CgpTdGVwUmVzdWx0Eg8KB3Rhc2tfaWQYASABKAkSDQoFbGVhc2UYAiABKAQSDgoGb3V0cHV0GAMgASgJIhEKD1N1c3BlbmRGdW5jdGlvbiJNCg5SZXR1cm5GdW5jdGlvbhIOCgZvdXRwdXQYASABKAkSFAoMZW50aXR5X3N0YXRlGAIgASgJEhUKDWRlbGV0ZV9lbnRpdHkYAyABKAgiaAoMRmFpbEZ1bmN0aW9uEg4KBnJlYXNvbhgBIAEoCRIOCgZvdXRwdXQYAiABKAkSDQoFY2F1c2UYAyABKAkSEQoJdW5oYW5kbGVkGAQgAygJEhYKDmlucHV0X3JlamVjdGVkGA8gASgIIhAKDkNhbmNlbEZ1bmN0aW9uIpcBChBDb250aW51ZUZ1bmN0aW9uEg0KBWlucHV0GAEgASgJEkIKDWNvbXBlbnNhdGlvbnMYAiABKA4yKy5wYXdsLmFwaS52MS5Db250aW51ZUZ1bmN0aW9uLkNvbXBlbnNhdGlvbnMiMAoNQ29tcGVuc2F0aW9ucxIICgRIT0xEEAASCAoES0VFUBABEgsKB0RJU0NBUkQQAiJbCg1BZHZhbmNlUmVzdWx0Eg8KB2VudHJpZXMYASABKA0SEAoIcmVsZWFzZWQYAiABKAgSJwoFY2FsbHMYAyADKAsyGC5wYXdsLmFwaS52MS5DYWxsUmVjZWlwdCKAAQoLQ2FsbFJlY2VpcHQSCgoCaWQYASABKA0SDwoHdGFza19pZBgCIAEoCRINCgVsZWFzZRgDIAEoBBIXCg9yZXNwb25zZV9taWxsaXMYBCABKAMSFwoPaWRlbXBvdGVuY3lfa2V5GAUgASgJEhMKC3RyYWNlcGFyZW50GAYgASgJInAKClJlYWRSZXBvcnQSDAoEZnJvbRgBIAEoDRITCgthYm92ZV9lbnRyeRgCIAEoDRIQCghwcm90b2NvbBgDIAEoDRIWCg5mdW5jdGlvbl9sZWFzZRgEIAEoBBIVCg1vcmRlcmVkX2luYm94GAogASgIKtwCCghDYWxsS2luZBIZChVDQUxMX0tJTkRfVU5TUEVDSUZJRUQQABISCg5DQUxMX0tJTkRfU1RFUBABEhIKDkNBTExfS0lORF9UQVNLEAISEwoPQ0FMTF9LSU5EX0NISUxEEAMSEwoPQ0FMTF9LSU5EX1NUQVJUEAQSEwoPQ0FMTF9LSU5EX1NMRUVQEAUSFAoQQ0FMTF9LSU5EX1NJR05BTBAGEhMKD0NBTExfS0lORF9WQUxVRRAHEhMKD0NBTExfS0lORF9TVEFURRAIEhoKFkNBTExfS0lORF9DT01QRU5TQVRJT04QCRIaChZDQUxMX0tJTkRfQ0FOQ0VMTEFUSU9OEAoSFQoRQ0FMTF9LSU5EX1JFUVVFU1QQCxITCg9DQUxMX0tJTkRfUkVQTFkQDBIWChJDQUxMX0tJTkRfQ0FMTEJBQ0sQDRISCg5DQUxMX0tJTkRfU0VORBAOKnoKDUZ1bmN0aW9uUnVsZXMSHgoaRlVOQ1RJT05fUlVMRVNfVU5TUEVDSUZJRUQQABIXChNGVU5DVElPTl9SVUxFU19WMF8zEAESFwoTRlVOQ1RJT05fUlVMRVNfVjBfNBACEhcKE0ZVTkNUSU9OX1JVTEVTX1YwXzYQAzLFAwoPRnVuY3Rpb25TZXJ2aWNlElwKCFJlZ2lzdGVyEiQucGF3bC5hcGkudjEuUmVnaXN0ZXJGdW5jdGlvblJlcXVlc3QaJS5wYXdsLmFwaS52MS5SZWdpc3RlckZ1bmN0aW9uUmVzcG9uc2UiA5ACAhJbCg1SZWdpc3RlclN0ZXBzEiEucGF3bC5hcGkudjEuUmVnaXN0ZXJTdGVwc1JlcXVlc3QaIi5wYXdsLmFwaS52MS5SZWdpc3RlclN0ZXBzUmVzcG9uc2UiA5ACAhJUCghUcmlnZ2VycxIgLnBhd2wuYXBpLnYxLkxpc3RUcmlnZ2Vyc1JlcXVlc3QaIS5wYXdsLmFwaS52MS5MaXN0VHJpZ2dlcnNSZXNwb25zZSIDkAIBElQKCEZlYXR1cmVzEiAucGF3bC5hcGkudjEuTGlzdEZlYXR1cmVzUmVxdWVzdBohLnBhd2wuYXBpLnYxLkxpc3RGZWF0dXJlc1Jlc3BvbnNlIgOQAgESSwoFQ2FsbHMSHS5wYXdsLmFwaS52MS5MaXN0Q2FsbHNSZXF1ZXN0Gh4ucGF3bC5hcGkudjEuTGlzdENhbGxzUmVzcG9uc2UiA5ACAUI0WjJnaXRodWIuY29tL3Bhd2xocS9wYXdsL3Byb3RvL2dlbi9wYXdsL2FwaS92MTthcGl2MWIGcHJvdG8z", [file_google_protobuf_timestamp, file_pawl_api_v1_call, file_pawl_api_v1_common]);
 
 /**
  * @generated from message pawl.api.v1.RegisterFunctionRequest
@@ -84,6 +84,20 @@ export type RegisterFunctionRequest = Message<"pawl.api.v1.RegisterFunctionReque
    * @generated from field: string domain = 60;
    */
   domain: string;
+
+  /**
+   * New executions follow the rules V0_6. It requires strict, and the feature "forward_only".
+   *
+   * @generated from field: bool forward_only = 75;
+   */
+  forwardOnly: boolean;
+
+  /**
+   * The settings that a forward-only function declares. If it is unset, the settings do not change.
+   *
+   * @generated from field: pawl.api.v1.FunctionSettings settings = 76;
+   */
+  settings?: FunctionSettings | undefined;
 };
 
 /**
@@ -92,6 +106,47 @@ export type RegisterFunctionRequest = Message<"pawl.api.v1.RegisterFunctionReque
  */
 export const RegisterFunctionRequestSchema: GenMessage<RegisterFunctionRequest> = /*@__PURE__*/
   messageDesc(file_pawl_api_v1_function, 0);
+
+/**
+ * FunctionSettings holds the settings that a function declares in code.
+ *
+ * @generated from message pawl.api.v1.FunctionSettings
+ */
+export type FunctionSettings = Message<"pawl.api.v1.FunctionSettings"> & {
+  /**
+   * An execution that is still open after this time stops and compensates. 0 means no limit.
+   *
+   * @generated from field: int64 time_limit_seconds = 1;
+   */
+  timeLimitSeconds: bigint;
+
+  /**
+   * The names of the fields whose values are hidden from readers.
+   *
+   * @generated from field: repeated string masked_fields = 2;
+   */
+  maskedFields: string[];
+
+  /**
+   * @generated from field: string description = 3;
+   */
+  description: string;
+
+  /**
+   * The JSON Schema of the execution's input as it is stored, so a wrapped value is the member "result".
+   * It omits the members that Pawl adds, such as entityKey. It is empty if the input's type is unknown.
+   *
+   * @generated from field: string input_schema = 4;
+   */
+  inputSchema: string;
+};
+
+/**
+ * Describes the message pawl.api.v1.FunctionSettings.
+ * Use `create(FunctionSettingsSchema)` to create a new message.
+ */
+export const FunctionSettingsSchema: GenMessage<FunctionSettings> = /*@__PURE__*/
+  messageDesc(file_pawl_api_v1_function, 1);
 
 /**
  * ToolDeclaration is the default description of an MCP tool. An operator's edit overrides it.
@@ -132,7 +187,7 @@ export type ToolDeclaration = Message<"pawl.api.v1.ToolDeclaration"> & {
  * Use `create(ToolDeclarationSchema)` to create a new message.
  */
 export const ToolDeclarationSchema: GenMessage<ToolDeclaration> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 1);
+  messageDesc(file_pawl_api_v1_function, 2);
 
 /**
  * RequestDeclaration declares a request that callers can send to a running function.
@@ -167,7 +222,7 @@ export type RequestDeclaration = Message<"pawl.api.v1.RequestDeclaration"> & {
  * Use `create(RequestDeclarationSchema)` to create a new message.
  */
 export const RequestDeclarationSchema: GenMessage<RequestDeclaration> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 2);
+  messageDesc(file_pawl_api_v1_function, 3);
 
 /**
  * @generated from message pawl.api.v1.RegisterFunctionResponse
@@ -212,7 +267,7 @@ export type RegisterFunctionResponse = Message<"pawl.api.v1.RegisterFunctionResp
  * Use `create(RegisterFunctionResponseSchema)` to create a new message.
  */
 export const RegisterFunctionResponseSchema: GenMessage<RegisterFunctionResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 3);
+  messageDesc(file_pawl_api_v1_function, 4);
 
 /**
  * @generated from message pawl.api.v1.TriggerList
@@ -231,7 +286,7 @@ export type TriggerList = Message<"pawl.api.v1.TriggerList"> & {
  * Use `create(TriggerListSchema)` to create a new message.
  */
 export const TriggerListSchema: GenMessage<TriggerList> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 4);
+  messageDesc(file_pawl_api_v1_function, 5);
 
 /**
  * Trigger declares a schedule or an event handler named FUNCTION.NAME, which starts the function.
@@ -273,7 +328,7 @@ export type Trigger = Message<"pawl.api.v1.Trigger"> & {
  * Use `create(TriggerSchema)` to create a new message.
  */
 export const TriggerSchema: GenMessage<Trigger> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 5);
+  messageDesc(file_pawl_api_v1_function, 6);
 
 /**
  * CronTrigger has the settings of a schedule; see ScheduleService.
@@ -325,7 +380,7 @@ export type CronTrigger = Message<"pawl.api.v1.CronTrigger"> & {
  * Use `create(CronTriggerSchema)` to create a new message.
  */
 export const CronTriggerSchema: GenMessage<CronTrigger> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 6);
+  messageDesc(file_pawl_api_v1_function, 7);
 
 /**
  * EventTrigger starts the function with each message of an event as its input.
@@ -360,7 +415,7 @@ export type EventTrigger = Message<"pawl.api.v1.EventTrigger"> & {
  * Use `create(EventTriggerSchema)` to create a new message.
  */
 export const EventTriggerSchema: GenMessage<EventTrigger> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 7);
+  messageDesc(file_pawl_api_v1_function, 8);
 
 /**
  * Declaration is the state of a trigger, or of the defaults of a step.
@@ -393,7 +448,7 @@ export type Declaration = Message<"pawl.api.v1.Declaration"> & {
  * Use `create(DeclarationSchema)` to create a new message.
  */
 export const DeclarationSchema: GenMessage<Declaration> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 8);
+  messageDesc(file_pawl_api_v1_function, 9);
 
 /**
  * @generated from enum pawl.api.v1.Declaration.State
@@ -458,7 +513,7 @@ export enum Declaration_State {
  * Describes the enum pawl.api.v1.Declaration.State.
  */
 export const Declaration_StateSchema: GenEnum<Declaration_State> = /*@__PURE__*/
-  enumDesc(file_pawl_api_v1_function, 8, 0);
+  enumDesc(file_pawl_api_v1_function, 9, 0);
 
 /**
  * @generated from message pawl.api.v1.RegisterStepsRequest
@@ -484,7 +539,7 @@ export type RegisterStepsRequest = Message<"pawl.api.v1.RegisterStepsRequest"> &
  * Use `create(RegisterStepsRequestSchema)` to create a new message.
  */
 export const RegisterStepsRequestSchema: GenMessage<RegisterStepsRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 9);
+  messageDesc(file_pawl_api_v1_function, 10);
 
 /**
  * StepDefaults holds the options that a step declares in code. Unset fields keep Pawl's defaults.
@@ -553,7 +608,7 @@ export type StepDefaults = Message<"pawl.api.v1.StepDefaults"> & {
  * Use `create(StepDefaultsSchema)` to create a new message.
  */
 export const StepDefaultsSchema: GenMessage<StepDefaults> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 10);
+  messageDesc(file_pawl_api_v1_function, 11);
 
 /**
  * @generated from enum pawl.api.v1.StepDefaults.Backoff
@@ -584,7 +639,7 @@ export enum StepDefaults_Backoff {
  * Describes the enum pawl.api.v1.StepDefaults.Backoff.
  */
 export const StepDefaults_BackoffSchema: GenEnum<StepDefaults_Backoff> = /*@__PURE__*/
-  enumDesc(file_pawl_api_v1_function, 10, 0);
+  enumDesc(file_pawl_api_v1_function, 11, 0);
 
 /**
  * @generated from message pawl.api.v1.RegisterStepsResponse
@@ -608,7 +663,7 @@ export type RegisterStepsResponse = Message<"pawl.api.v1.RegisterStepsResponse">
  * Use `create(RegisterStepsResponseSchema)` to create a new message.
  */
 export const RegisterStepsResponseSchema: GenMessage<RegisterStepsResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 11);
+  messageDesc(file_pawl_api_v1_function, 12);
 
 /**
  * @generated from message pawl.api.v1.ListTriggersRequest
@@ -632,7 +687,7 @@ export type ListTriggersRequest = Message<"pawl.api.v1.ListTriggersRequest"> & {
  * Use `create(ListTriggersRequestSchema)` to create a new message.
  */
 export const ListTriggersRequestSchema: GenMessage<ListTriggersRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 12);
+  messageDesc(file_pawl_api_v1_function, 13);
 
 /**
  * @generated from message pawl.api.v1.ListTriggersResponse
@@ -654,7 +709,7 @@ export type ListTriggersResponse = Message<"pawl.api.v1.ListTriggersResponse"> &
  * Use `create(ListTriggersResponseSchema)` to create a new message.
  */
 export const ListTriggersResponseSchema: GenMessage<ListTriggersResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 13);
+  messageDesc(file_pawl_api_v1_function, 14);
 
 /**
  * DeclaredTrigger is a trigger as its function last declared it.
@@ -699,7 +754,7 @@ export type DeclaredTrigger = Message<"pawl.api.v1.DeclaredTrigger"> & {
  * Use `create(DeclaredTriggerSchema)` to create a new message.
  */
 export const DeclaredTriggerSchema: GenMessage<DeclaredTrigger> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 14);
+  messageDesc(file_pawl_api_v1_function, 15);
 
 /**
  * @generated from message pawl.api.v1.ListFeaturesRequest
@@ -712,15 +767,15 @@ export type ListFeaturesRequest = Message<"pawl.api.v1.ListFeaturesRequest"> & {
  * Use `create(ListFeaturesRequestSchema)` to create a new message.
  */
 export const ListFeaturesRequestSchema: GenMessage<ListFeaturesRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 15);
+  messageDesc(file_pawl_api_v1_function, 16);
 
 /**
  * @generated from message pawl.api.v1.ListFeaturesResponse
  */
 export type ListFeaturesResponse = Message<"pawl.api.v1.ListFeaturesResponse"> & {
   /**
-   * Any of builds, checkpoints, compensation_selection, inline_steps, interaction, message_order, repairs,
-   * request_context, rerun_all_later, rerun_result, skipped_time, step_defaults, task_logs, tools and triggers.
+   * Any of builds, checkpoints, compensation_selection, forward_only, inline_steps, interaction, message_order,
+   * repairs, request_context, rerun_all_later, rerun_result, skipped_time, step_defaults, task_logs, tools and triggers.
    *
    * @generated from field: repeated string features = 1;
    */
@@ -732,7 +787,7 @@ export type ListFeaturesResponse = Message<"pawl.api.v1.ListFeaturesResponse"> &
  * Use `create(ListFeaturesResponseSchema)` to create a new message.
  */
 export const ListFeaturesResponseSchema: GenMessage<ListFeaturesResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 16);
+  messageDesc(file_pawl_api_v1_function, 17);
 
 /**
  * @generated from message pawl.api.v1.ListCallsRequest
@@ -761,7 +816,7 @@ export type ListCallsRequest = Message<"pawl.api.v1.ListCallsRequest"> & {
  * Use `create(ListCallsRequestSchema)` to create a new message.
  */
 export const ListCallsRequestSchema: GenMessage<ListCallsRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 17);
+  messageDesc(file_pawl_api_v1_function, 18);
 
 /**
  * @generated from message pawl.api.v1.ListCallsResponse
@@ -783,7 +838,7 @@ export type ListCallsResponse = Message<"pawl.api.v1.ListCallsResponse"> & {
  * Use `create(ListCallsResponseSchema)` to create a new message.
  */
 export const ListCallsResponseSchema: GenMessage<ListCallsResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 18);
+  messageDesc(file_pawl_api_v1_function, 19);
 
 /**
  * NewCall is a call that a function makes for the first time.
@@ -883,7 +938,8 @@ export type NewCall = Message<"pawl.api.v1.NewCall"> & {
   interrupted: boolean;
 
   /**
-   * COMPENSATION: the reference name of a call whose compensated_by this registration replaces.
+   * COMPENSATION: the reference name of a call whose compensated_by this registration replaces. Under
+   * the rules V0_6, it may also name a step whose compensation was declared after the call.
    *
    * @generated from field: string replaces = 14;
    */
@@ -1010,6 +1066,13 @@ export type NewCall = Message<"pawl.api.v1.NewCall"> & {
    * @generated from field: bool moved_value = 31;
    */
   movedValue: boolean;
+
+  /**
+   * For an effect under the rules V0_6: deliver every error to the code, instead of waiting for an operator.
+   *
+   * @generated from field: bool raise_errors = 75;
+   */
+  raiseErrors: boolean;
 };
 
 /**
@@ -1017,7 +1080,7 @@ export type NewCall = Message<"pawl.api.v1.NewCall"> & {
  * Use `create(NewCallSchema)` to create a new message.
  */
 export const NewCallSchema: GenMessage<NewCall> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 19);
+  messageDesc(file_pawl_api_v1_function, 20);
 
 /**
  * KeyConflict is the behavior when an execution already has the call's key.
@@ -1051,7 +1114,7 @@ export enum NewCall_KeyConflict {
  * Describes the enum pawl.api.v1.NewCall.KeyConflict.
  */
 export const NewCall_KeyConflictSchema: GenEnum<NewCall_KeyConflict> = /*@__PURE__*/
-  enumDesc(file_pawl_api_v1_function, 19, 0);
+  enumDesc(file_pawl_api_v1_function, 20, 0);
 
 /**
  * RecordedCall is the current state of a call, without its arguments.
@@ -1255,6 +1318,20 @@ export type RecordedCall = Message<"pawl.api.v1.RecordedCall"> & {
    * @generated from field: bool overtaken = 74;
    */
   overtaken: boolean;
+
+  /**
+   * Under the rules V0_6, for a call with an entry: the time at which it ended, in Unix milliseconds.
+   *
+   * @generated from field: int64 ended_millis = 75;
+   */
+  endedMillis: bigint;
+
+  /**
+   * AdvanceReport.clock_millis of the report whose field done has completed this call, or 0.
+   *
+   * @generated from field: int64 clock_millis = 76;
+   */
+  clockMillis: bigint;
 };
 
 /**
@@ -1262,7 +1339,7 @@ export type RecordedCall = Message<"pawl.api.v1.RecordedCall"> & {
  * Use `create(RecordedCallSchema)` to create a new message.
  */
 export const RecordedCallSchema: GenMessage<RecordedCall> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 20);
+  messageDesc(file_pawl_api_v1_function, 21);
 
 /**
  * @generated from enum pawl.api.v1.RecordedCall.Outcome
@@ -1313,7 +1390,7 @@ export enum RecordedCall_Outcome {
  * Describes the enum pawl.api.v1.RecordedCall.Outcome.
  */
 export const RecordedCall_OutcomeSchema: GenEnum<RecordedCall_Outcome> = /*@__PURE__*/
-  enumDesc(file_pawl_api_v1_function, 20, 0);
+  enumDesc(file_pawl_api_v1_function, 21, 0);
 
 /**
  * Journal holds recorded calls of one execution.
@@ -1367,6 +1444,14 @@ export type Journal = Message<"pawl.api.v1.Journal"> & {
    * @generated from field: bool code_order = 7;
    */
   codeOrder: boolean;
+
+  /**
+   * Under the rules V0_6: the time that the code sees before its first result, in Unix milliseconds. It is
+   * set in reads, once the round has a call.
+   *
+   * @generated from field: int64 began_millis = 75;
+   */
+  beganMillis: bigint;
 };
 
 /**
@@ -1374,7 +1459,7 @@ export type Journal = Message<"pawl.api.v1.Journal"> & {
  * Use `create(JournalSchema)` to create a new message.
  */
 export const JournalSchema: GenMessage<Journal> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 21);
+  messageDesc(file_pawl_api_v1_function, 22);
 
 /**
  * InlineCaller describes the function that has called an inline step.
@@ -1418,7 +1503,7 @@ export type InlineCaller = Message<"pawl.api.v1.InlineCaller"> & {
  * Use `create(InlineCallerSchema)` to create a new message.
  */
 export const InlineCallerSchema: GenMessage<InlineCaller> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 22);
+  messageDesc(file_pawl_api_v1_function, 23);
 
 /**
  * AdvanceReport records a function's progress in one commit. The server applies its fields in order,
@@ -1534,7 +1619,8 @@ export type AdvanceReport = Message<"pawl.api.v1.AdvanceReport"> & {
   partial: boolean;
 
   /**
-   * The rules that the code selects. The execution keeps those of its first report.
+   * The rules that the code selects. The execution keeps those of its first report. A forward-only
+   * execution accepts only V0_6.
    *
    * @generated from field: pawl.api.v1.FunctionRules rules = 14;
    */
@@ -1554,6 +1640,14 @@ export type AdvanceReport = Message<"pawl.api.v1.AdvanceReport"> & {
    * @generated from field: bool code_order = 74;
    */
   codeOrder: boolean;
+
+  /**
+   * Under the rules V0_6: the time that the code has read although the server had not provided one yet, in
+   * Unix milliseconds. It belongs to done, or else to the beginning of a round that has no call yet.
+   *
+   * @generated from field: int64 clock_millis = 75;
+   */
+  clockMillis: bigint;
 };
 
 /**
@@ -1561,7 +1655,7 @@ export type AdvanceReport = Message<"pawl.api.v1.AdvanceReport"> & {
  * Use `create(AdvanceReportSchema)` to create a new message.
  */
 export const AdvanceReportSchema: GenMessage<AdvanceReport> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 23);
+  messageDesc(file_pawl_api_v1_function, 24);
 
 /**
  * CallNote is something that a replay has learned about a recorded call.
@@ -1599,7 +1693,7 @@ export type CallNote = Message<"pawl.api.v1.CallNote"> & {
  * Use `create(CallNoteSchema)` to create a new message.
  */
 export const CallNoteSchema: GenMessage<CallNote> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 24);
+  messageDesc(file_pawl_api_v1_function, 25);
 
 /**
  * @generated from enum pawl.api.v1.CallNote.Kind
@@ -1666,7 +1760,7 @@ export enum CallNote_Kind {
  * Describes the enum pawl.api.v1.CallNote.Kind.
  */
 export const CallNote_KindSchema: GenEnum<CallNote_Kind> = /*@__PURE__*/
-  enumDesc(file_pawl_api_v1_function, 24, 0);
+  enumDesc(file_pawl_api_v1_function, 25, 0);
 
 /**
  * @generated from message pawl.api.v1.StepResult
@@ -1695,7 +1789,7 @@ export type StepResult = Message<"pawl.api.v1.StepResult"> & {
  * Use `create(StepResultSchema)` to create a new message.
  */
 export const StepResultSchema: GenMessage<StepResult> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 25);
+  messageDesc(file_pawl_api_v1_function, 26);
 
 /**
  * @generated from message pawl.api.v1.SuspendFunction
@@ -1708,7 +1802,7 @@ export type SuspendFunction = Message<"pawl.api.v1.SuspendFunction"> & {
  * Use `create(SuspendFunctionSchema)` to create a new message.
  */
 export const SuspendFunctionSchema: GenMessage<SuspendFunction> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 26);
+  messageDesc(file_pawl_api_v1_function, 27);
 
 /**
  * @generated from message pawl.api.v1.ReturnFunction
@@ -1741,7 +1835,7 @@ export type ReturnFunction = Message<"pawl.api.v1.ReturnFunction"> & {
  * Use `create(ReturnFunctionSchema)` to create a new message.
  */
 export const ReturnFunctionSchema: GenMessage<ReturnFunction> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 27);
+  messageDesc(file_pawl_api_v1_function, 28);
 
 /**
  * @generated from message pawl.api.v1.FailFunction
@@ -1788,7 +1882,7 @@ export type FailFunction = Message<"pawl.api.v1.FailFunction"> & {
  * Use `create(FailFunctionSchema)` to create a new message.
  */
 export const FailFunctionSchema: GenMessage<FailFunction> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 28);
+  messageDesc(file_pawl_api_v1_function, 29);
 
 /**
  * @generated from message pawl.api.v1.CancelFunction
@@ -1801,7 +1895,7 @@ export type CancelFunction = Message<"pawl.api.v1.CancelFunction"> & {
  * Use `create(CancelFunctionSchema)` to create a new message.
  */
 export const CancelFunctionSchema: GenMessage<CancelFunction> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 29);
+  messageDesc(file_pawl_api_v1_function, 30);
 
 /**
  * @generated from message pawl.api.v1.ContinueFunction
@@ -1825,7 +1919,7 @@ export type ContinueFunction = Message<"pawl.api.v1.ContinueFunction"> & {
  * Use `create(ContinueFunctionSchema)` to create a new message.
  */
 export const ContinueFunctionSchema: GenMessage<ContinueFunction> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 30);
+  messageDesc(file_pawl_api_v1_function, 31);
 
 /**
  * Compensations says what happens to the registered compensations.
@@ -1860,7 +1954,7 @@ export enum ContinueFunction_Compensations {
  * Describes the enum pawl.api.v1.ContinueFunction.Compensations.
  */
 export const ContinueFunction_CompensationsSchema: GenEnum<ContinueFunction_Compensations> = /*@__PURE__*/
-  enumDesc(file_pawl_api_v1_function, 30, 0);
+  enumDesc(file_pawl_api_v1_function, 31, 0);
 
 /**
  * AdvanceResult is the response to an AdvanceReport.
@@ -1896,7 +1990,7 @@ export type AdvanceResult = Message<"pawl.api.v1.AdvanceResult"> & {
  * Use `create(AdvanceResultSchema)` to create a new message.
  */
 export const AdvanceResultSchema: GenMessage<AdvanceResult> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 31);
+  messageDesc(file_pawl_api_v1_function, 32);
 
 /**
  * CallReceipt confirms that a call is recorded.
@@ -1947,7 +2041,7 @@ export type CallReceipt = Message<"pawl.api.v1.CallReceipt"> & {
  * Use `create(CallReceiptSchema)` to create a new message.
  */
 export const CallReceiptSchema: GenMessage<CallReceipt> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 32);
+  messageDesc(file_pawl_api_v1_function, 33);
 
 /**
  * ReadReport asks for a page of the recorded calls of a leased function. A page has about 1 MiB, or
@@ -1998,7 +2092,7 @@ export type ReadReport = Message<"pawl.api.v1.ReadReport"> & {
  * Use `create(ReadReportSchema)` to create a new message.
  */
 export const ReadReportSchema: GenMessage<ReadReport> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 33);
+  messageDesc(file_pawl_api_v1_function, 34);
 
 /**
  * CallKind is the kind of a call that a function makes.
@@ -2143,6 +2237,13 @@ export enum FunctionRules {
    * @generated from enum value: FUNCTION_RULES_V0_4 = 2;
    */
   V0_4 = 2,
+
+  /**
+   * The function is forward-only: errors wait, and no operation deletes or repeats a call.
+   *
+   * @generated from enum value: FUNCTION_RULES_V0_6 = 3;
+   */
+  V0_6 = 3,
 }
 
 /**

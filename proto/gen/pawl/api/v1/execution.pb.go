@@ -136,6 +136,72 @@ func (StartExecutionRequest_Strategy) EnumDescriptor() ([]byte, []int) {
 	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{2, 0}
 }
 
+type ResolveCallRequest_Action int32
+
+const (
+	ResolveCallRequest_ACTION_UNSPECIFIED ResolveCallRequest_Action = 0
+	// Complete a waiting call with result, without running it.
+	ResolveCallRequest_RESULT ResolveCallRequest_Action = 1
+	// Fail a waiting call. Its function receives the error, and a compensation is given up.
+	ResolveCallRequest_ERROR ResolveCallRequest_Action = 2
+	// Run a waiting call again now, with its idempotency key.
+	ResolveCallRequest_AGAIN ResolveCallRequest_Action = 3
+	// Record the outcome of a call that the function has left behind without learning it.
+	ResolveCallRequest_HAPPENED     ResolveCallRequest_Action = 4
+	ResolveCallRequest_NOT_HAPPENED ResolveCallRequest_Action = 5
+	// Run a call although an equal call of an earlier round has had its effect.
+	ResolveCallRequest_NEW_WORK ResolveCallRequest_Action = 6
+)
+
+// Enum value maps for ResolveCallRequest_Action.
+var (
+	ResolveCallRequest_Action_name = map[int32]string{
+		0: "ACTION_UNSPECIFIED",
+		1: "RESULT",
+		2: "ERROR",
+		3: "AGAIN",
+		4: "HAPPENED",
+		5: "NOT_HAPPENED",
+		6: "NEW_WORK",
+	}
+	ResolveCallRequest_Action_value = map[string]int32{
+		"ACTION_UNSPECIFIED": 0,
+		"RESULT":             1,
+		"ERROR":              2,
+		"AGAIN":              3,
+		"HAPPENED":           4,
+		"NOT_HAPPENED":       5,
+		"NEW_WORK":           6,
+	}
+)
+
+func (x ResolveCallRequest_Action) Enum() *ResolveCallRequest_Action {
+	p := new(ResolveCallRequest_Action)
+	*p = x
+	return p
+}
+
+func (x ResolveCallRequest_Action) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ResolveCallRequest_Action) Descriptor() protoreflect.EnumDescriptor {
+	return file_pawl_api_v1_execution_proto_enumTypes[2].Descriptor()
+}
+
+func (ResolveCallRequest_Action) Type() protoreflect.EnumType {
+	return &file_pawl_api_v1_execution_proto_enumTypes[2]
+}
+
+func (x ResolveCallRequest_Action) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ResolveCallRequest_Action.Descriptor instead.
+func (ResolveCallRequest_Action) EnumDescriptor() ([]byte, []int) {
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{38, 0}
+}
+
 // The operations. Each behaves like the call with the same name.
 type BulkExecutionsRequest_Verb int32
 
@@ -211,11 +277,11 @@ func (x BulkExecutionsRequest_Verb) String() string {
 }
 
 func (BulkExecutionsRequest_Verb) Descriptor() protoreflect.EnumDescriptor {
-	return file_pawl_api_v1_execution_proto_enumTypes[2].Descriptor()
+	return file_pawl_api_v1_execution_proto_enumTypes[3].Descriptor()
 }
 
 func (BulkExecutionsRequest_Verb) Type() protoreflect.EnumType {
-	return &file_pawl_api_v1_execution_proto_enumTypes[2]
+	return &file_pawl_api_v1_execution_proto_enumTypes[3]
 }
 
 func (x BulkExecutionsRequest_Verb) Number() protoreflect.EnumNumber {
@@ -224,7 +290,7 @@ func (x BulkExecutionsRequest_Verb) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use BulkExecutionsRequest_Verb.Descriptor instead.
 func (BulkExecutionsRequest_Verb) EnumDescriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{56, 0}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{58, 0}
 }
 
 // Execution is one run of a definition.
@@ -323,8 +389,14 @@ type Execution struct {
 	// The number of failed_compensations from before a function last got new input, from its code or
 	// from a rerun. Their work may still be valid. It is 0 in lists.
 	EarlierRoundCompensations int32 `protobuf:"varint,62,opt,name=earlier_round_compensations,json=earlierRoundCompensations,proto3" json:"earlier_round_compensations,omitempty"`
-	unknownFields             protoimpl.UnknownFields
-	sizeCache                 protoimpl.SizeCache
+	// The execution is a forward-only function. Its operations are Retry while it is open, Resolve, Cancel
+	// and Terminate.
+	ForwardOnly bool `protobuf:"varint,75,opt,name=forward_only,json=forwardOnly,proto3" json:"forward_only,omitempty"`
+	// The name of the step or child at which the execution is stalled, or "$function" for its own code.
+	// The search field stalledAt has the same value.
+	StalledAt     string `protobuf:"bytes,76,opt,name=stalled_at,json=stalledAt,proto3" json:"stalled_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Execution) Reset() {
@@ -726,6 +798,20 @@ func (x *Execution) GetEarlierRoundCompensations() int32 {
 		return x.EarlierRoundCompensations
 	}
 	return 0
+}
+
+func (x *Execution) GetForwardOnly() bool {
+	if x != nil {
+		return x.ForwardOnly
+	}
+	return false
+}
+
+func (x *Execution) GetStalledAt() string {
+	if x != nil {
+		return x.StalledAt
+	}
+	return ""
 }
 
 // UnreadMessage is a message that an execution has accepted and that no task has read yet.
@@ -3746,8 +3832,11 @@ type RetryExecutionResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Position string                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
 	// Set if the plan needs confirmation or has warnings, or if a failure workflow has already been started.
-	Warning       string      `protobuf:"bytes,2,opt,name=warning,proto3" json:"warning,omitempty"`
-	Plan          *RepairPlan `protobuf:"bytes,3,opt,name=plan,proto3" json:"plan,omitempty"`
+	Warning string      `protobuf:"bytes,2,opt,name=warning,proto3" json:"warning,omitempty"`
+	Plan    *RepairPlan `protobuf:"bytes,3,opt,name=plan,proto3" json:"plan,omitempty"`
+	// For a forward-only execution: the first 100 calls that Retry skips, because they need Resolve. warning
+	// then summarizes them, and plan is unset.
+	Skipped       []*WaitReason `protobuf:"bytes,75,rep,name=skipped,proto3" json:"skipped,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3803,6 +3892,163 @@ func (x *RetryExecutionResponse) GetPlan() *RepairPlan {
 	return nil
 }
 
+func (x *RetryExecutionResponse) GetSkipped() []*WaitReason {
+	if x != nil {
+		return x.Skipped
+	}
+	return nil
+}
+
+type ResolveCallRequest struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	// The reference name of the call, or the id of one of its tasks. A call of an earlier round has only
+	// the id in UncertainCall.task_id.
+	Call   string                    `protobuf:"bytes,2,opt,name=call,proto3" json:"call,omitempty"`
+	Action ResolveCallRequest_Action `protobuf:"varint,3,opt,name=action,proto3,enum=pawl.api.v1.ResolveCallRequest_Action" json:"action,omitempty"`
+	// RESULT: a JSON object.
+	Result string `protobuf:"bytes,4,opt,name=result,proto3" json:"result,omitempty"`
+	// ERROR: the message of the error. If it is empty, the function receives the call's last error.
+	Error string `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
+	// Recorded in the execution's interventions.
+	Reason    string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
+	RequestId string `protobuf:"bytes,7,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Only check the request; change nothing.
+	DryRun        bool `protobuf:"varint,8,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResolveCallRequest) Reset() {
+	*x = ResolveCallRequest{}
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResolveCallRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResolveCallRequest) ProtoMessage() {}
+
+func (x *ResolveCallRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResolveCallRequest.ProtoReflect.Descriptor instead.
+func (*ResolveCallRequest) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *ResolveCallRequest) GetExecutionId() string {
+	if x != nil {
+		return x.ExecutionId
+	}
+	return ""
+}
+
+func (x *ResolveCallRequest) GetCall() string {
+	if x != nil {
+		return x.Call
+	}
+	return ""
+}
+
+func (x *ResolveCallRequest) GetAction() ResolveCallRequest_Action {
+	if x != nil {
+		return x.Action
+	}
+	return ResolveCallRequest_ACTION_UNSPECIFIED
+}
+
+func (x *ResolveCallRequest) GetResult() string {
+	if x != nil {
+		return x.Result
+	}
+	return ""
+}
+
+func (x *ResolveCallRequest) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *ResolveCallRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *ResolveCallRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+func (x *ResolveCallRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+type ResolveCallResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Position      string                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResolveCallResponse) Reset() {
+	*x = ResolveCallResponse{}
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResolveCallResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResolveCallResponse) ProtoMessage() {}
+
+func (x *ResolveCallResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResolveCallResponse.ProtoReflect.Descriptor instead.
+func (*ResolveCallResponse) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *ResolveCallResponse) GetPosition() string {
+	if x != nil {
+		return x.Position
+	}
+	return ""
+}
+
 type RerunExecutionRequest struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
@@ -3839,7 +4085,7 @@ type RerunExecutionRequest struct {
 
 func (x *RerunExecutionRequest) Reset() {
 	*x = RerunExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[38]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3851,7 +4097,7 @@ func (x *RerunExecutionRequest) String() string {
 func (*RerunExecutionRequest) ProtoMessage() {}
 
 func (x *RerunExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[38]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3864,7 +4110,7 @@ func (x *RerunExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RerunExecutionRequest.ProtoReflect.Descriptor instead.
 func (*RerunExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{38}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *RerunExecutionRequest) GetExecutionId() string {
@@ -3977,7 +4223,7 @@ type RerunExecutionResponse struct {
 
 func (x *RerunExecutionResponse) Reset() {
 	*x = RerunExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[39]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3989,7 +4235,7 @@ func (x *RerunExecutionResponse) String() string {
 func (*RerunExecutionResponse) ProtoMessage() {}
 
 func (x *RerunExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[39]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4002,7 +4248,7 @@ func (x *RerunExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RerunExecutionResponse.ProtoReflect.Descriptor instead.
 func (*RerunExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{39}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *RerunExecutionResponse) GetPosition() string {
@@ -4043,7 +4289,7 @@ type SkipExecutionRequest struct {
 
 func (x *SkipExecutionRequest) Reset() {
 	*x = SkipExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[40]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4055,7 +4301,7 @@ func (x *SkipExecutionRequest) String() string {
 func (*SkipExecutionRequest) ProtoMessage() {}
 
 func (x *SkipExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[40]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4068,7 +4314,7 @@ func (x *SkipExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkipExecutionRequest.ProtoReflect.Descriptor instead.
 func (*SkipExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{40}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *SkipExecutionRequest) GetExecutionId() string {
@@ -4124,7 +4370,7 @@ type SkipExecutionResponse struct {
 
 func (x *SkipExecutionResponse) Reset() {
 	*x = SkipExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[41]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4136,7 +4382,7 @@ func (x *SkipExecutionResponse) String() string {
 func (*SkipExecutionResponse) ProtoMessage() {}
 
 func (x *SkipExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[41]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4149,7 +4395,7 @@ func (x *SkipExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkipExecutionResponse.ProtoReflect.Descriptor instead.
 func (*SkipExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{41}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *SkipExecutionResponse) GetTaskId() string {
@@ -4182,7 +4428,7 @@ type JumpExecutionRequest struct {
 
 func (x *JumpExecutionRequest) Reset() {
 	*x = JumpExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[42]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4194,7 +4440,7 @@ func (x *JumpExecutionRequest) String() string {
 func (*JumpExecutionRequest) ProtoMessage() {}
 
 func (x *JumpExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[42]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4207,7 +4453,7 @@ func (x *JumpExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JumpExecutionRequest.ProtoReflect.Descriptor instead.
 func (*JumpExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{42}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *JumpExecutionRequest) GetExecutionId() string {
@@ -4254,7 +4500,7 @@ type JumpExecutionResponse struct {
 
 func (x *JumpExecutionResponse) Reset() {
 	*x = JumpExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[43]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4266,7 +4512,7 @@ func (x *JumpExecutionResponse) String() string {
 func (*JumpExecutionResponse) ProtoMessage() {}
 
 func (x *JumpExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[43]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4279,7 +4525,7 @@ func (x *JumpExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JumpExecutionResponse.ProtoReflect.Descriptor instead.
 func (*JumpExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{43}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *JumpExecutionResponse) GetPosition() string {
@@ -4315,7 +4561,7 @@ type UpgradeExecutionRequest struct {
 
 func (x *UpgradeExecutionRequest) Reset() {
 	*x = UpgradeExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[44]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4327,7 +4573,7 @@ func (x *UpgradeExecutionRequest) String() string {
 func (*UpgradeExecutionRequest) ProtoMessage() {}
 
 func (x *UpgradeExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[44]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4340,7 +4586,7 @@ func (x *UpgradeExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradeExecutionRequest.ProtoReflect.Descriptor instead.
 func (*UpgradeExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{44}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *UpgradeExecutionRequest) GetExecutionId() string {
@@ -4429,7 +4675,7 @@ type UpgradeExecutionResponse struct {
 
 func (x *UpgradeExecutionResponse) Reset() {
 	*x = UpgradeExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[45]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4441,7 +4687,7 @@ func (x *UpgradeExecutionResponse) String() string {
 func (*UpgradeExecutionResponse) ProtoMessage() {}
 
 func (x *UpgradeExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[45]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4454,7 +4700,7 @@ func (x *UpgradeExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradeExecutionResponse.ProtoReflect.Descriptor instead.
 func (*UpgradeExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{45}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *UpgradeExecutionResponse) GetVersion() int32 {
@@ -4508,7 +4754,7 @@ type SetExecutionVariablesRequest struct {
 
 func (x *SetExecutionVariablesRequest) Reset() {
 	*x = SetExecutionVariablesRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[46]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4520,7 +4766,7 @@ func (x *SetExecutionVariablesRequest) String() string {
 func (*SetExecutionVariablesRequest) ProtoMessage() {}
 
 func (x *SetExecutionVariablesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[46]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4533,7 +4779,7 @@ func (x *SetExecutionVariablesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetExecutionVariablesRequest.ProtoReflect.Descriptor instead.
 func (*SetExecutionVariablesRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{46}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *SetExecutionVariablesRequest) GetExecutionId() string {
@@ -4580,7 +4826,7 @@ type SetExecutionVariablesResponse struct {
 
 func (x *SetExecutionVariablesResponse) Reset() {
 	*x = SetExecutionVariablesResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[47]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4592,7 +4838,7 @@ func (x *SetExecutionVariablesResponse) String() string {
 func (*SetExecutionVariablesResponse) ProtoMessage() {}
 
 func (x *SetExecutionVariablesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[47]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4605,7 +4851,7 @@ func (x *SetExecutionVariablesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetExecutionVariablesResponse.ProtoReflect.Descriptor instead.
 func (*SetExecutionVariablesResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{47}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *SetExecutionVariablesResponse) GetPosition() string {
@@ -4632,7 +4878,7 @@ type ResetExecutionCallbacksRequest struct {
 
 func (x *ResetExecutionCallbacksRequest) Reset() {
 	*x = ResetExecutionCallbacksRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[48]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4644,7 +4890,7 @@ func (x *ResetExecutionCallbacksRequest) String() string {
 func (*ResetExecutionCallbacksRequest) ProtoMessage() {}
 
 func (x *ResetExecutionCallbacksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[48]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4657,7 +4903,7 @@ func (x *ResetExecutionCallbacksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetExecutionCallbacksRequest.ProtoReflect.Descriptor instead.
 func (*ResetExecutionCallbacksRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{48}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ResetExecutionCallbacksRequest) GetExecutionId() string {
@@ -4704,7 +4950,7 @@ type ResetExecutionCallbacksResponse struct {
 
 func (x *ResetExecutionCallbacksResponse) Reset() {
 	*x = ResetExecutionCallbacksResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[49]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4716,7 +4962,7 @@ func (x *ResetExecutionCallbacksResponse) String() string {
 func (*ResetExecutionCallbacksResponse) ProtoMessage() {}
 
 func (x *ResetExecutionCallbacksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[49]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4729,7 +4975,7 @@ func (x *ResetExecutionCallbacksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetExecutionCallbacksResponse.ProtoReflect.Descriptor instead.
 func (*ResetExecutionCallbacksResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{49}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ResetExecutionCallbacksResponse) GetPosition() string {
@@ -4749,7 +4995,7 @@ type DecideExecutionRequest struct {
 
 func (x *DecideExecutionRequest) Reset() {
 	*x = DecideExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[50]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4761,7 +5007,7 @@ func (x *DecideExecutionRequest) String() string {
 func (*DecideExecutionRequest) ProtoMessage() {}
 
 func (x *DecideExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[50]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4774,7 +5020,7 @@ func (x *DecideExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideExecutionRequest.ProtoReflect.Descriptor instead.
 func (*DecideExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{50}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *DecideExecutionRequest) GetExecutionId() string {
@@ -4800,7 +5046,7 @@ type DecideExecutionResponse struct {
 
 func (x *DecideExecutionResponse) Reset() {
 	*x = DecideExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[51]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4812,7 +5058,7 @@ func (x *DecideExecutionResponse) String() string {
 func (*DecideExecutionResponse) ProtoMessage() {}
 
 func (x *DecideExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[51]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4825,7 +5071,7 @@ func (x *DecideExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideExecutionResponse.ProtoReflect.Descriptor instead.
 func (*DecideExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{51}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *DecideExecutionResponse) GetPosition() string {
@@ -4847,7 +5093,7 @@ type DeleteExecutionRequest struct {
 
 func (x *DeleteExecutionRequest) Reset() {
 	*x = DeleteExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[52]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4859,7 +5105,7 @@ func (x *DeleteExecutionRequest) String() string {
 func (*DeleteExecutionRequest) ProtoMessage() {}
 
 func (x *DeleteExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[52]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4872,7 +5118,7 @@ func (x *DeleteExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteExecutionRequest.ProtoReflect.Descriptor instead.
 func (*DeleteExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{52}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *DeleteExecutionRequest) GetExecutionId() string {
@@ -4905,7 +5151,7 @@ type DeleteExecutionResponse struct {
 
 func (x *DeleteExecutionResponse) Reset() {
 	*x = DeleteExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[53]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4917,7 +5163,7 @@ func (x *DeleteExecutionResponse) String() string {
 func (*DeleteExecutionResponse) ProtoMessage() {}
 
 func (x *DeleteExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[53]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4930,7 +5176,7 @@ func (x *DeleteExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteExecutionResponse.ProtoReflect.Descriptor instead.
 func (*DeleteExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{53}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *DeleteExecutionResponse) GetPosition() string {
@@ -4955,7 +5201,7 @@ type DeleteExecutionTreeRequest struct {
 
 func (x *DeleteExecutionTreeRequest) Reset() {
 	*x = DeleteExecutionTreeRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[54]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4967,7 +5213,7 @@ func (x *DeleteExecutionTreeRequest) String() string {
 func (*DeleteExecutionTreeRequest) ProtoMessage() {}
 
 func (x *DeleteExecutionTreeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[54]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4980,7 +5226,7 @@ func (x *DeleteExecutionTreeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteExecutionTreeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteExecutionTreeRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{54}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *DeleteExecutionTreeRequest) GetExecutionId() string {
@@ -5025,7 +5271,7 @@ type DeleteExecutionTreeResponse struct {
 
 func (x *DeleteExecutionTreeResponse) Reset() {
 	*x = DeleteExecutionTreeResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[55]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5037,7 +5283,7 @@ func (x *DeleteExecutionTreeResponse) String() string {
 func (*DeleteExecutionTreeResponse) ProtoMessage() {}
 
 func (x *DeleteExecutionTreeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[55]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5050,7 +5296,7 @@ func (x *DeleteExecutionTreeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteExecutionTreeResponse.ProtoReflect.Descriptor instead.
 func (*DeleteExecutionTreeResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{55}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *DeleteExecutionTreeResponse) GetDeleted() uint32 {
@@ -5124,7 +5370,7 @@ type BulkExecutionsRequest struct {
 
 func (x *BulkExecutionsRequest) Reset() {
 	*x = BulkExecutionsRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[56]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5136,7 +5382,7 @@ func (x *BulkExecutionsRequest) String() string {
 func (*BulkExecutionsRequest) ProtoMessage() {}
 
 func (x *BulkExecutionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[56]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5149,7 +5395,7 @@ func (x *BulkExecutionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BulkExecutionsRequest.ProtoReflect.Descriptor instead.
 func (*BulkExecutionsRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{56}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *BulkExecutionsRequest) GetVerb() BulkExecutionsRequest_Verb {
@@ -5317,7 +5563,7 @@ type BulkExecutionsResponse struct {
 
 func (x *BulkExecutionsResponse) Reset() {
 	*x = BulkExecutionsResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[57]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5329,7 +5575,7 @@ func (x *BulkExecutionsResponse) String() string {
 func (*BulkExecutionsResponse) ProtoMessage() {}
 
 func (x *BulkExecutionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[57]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5342,7 +5588,7 @@ func (x *BulkExecutionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BulkExecutionsResponse.ProtoReflect.Descriptor instead.
 func (*BulkExecutionsResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{57}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *BulkExecutionsResponse) GetResults() []*BulkResult {
@@ -5376,7 +5622,7 @@ type BulkResult struct {
 
 func (x *BulkResult) Reset() {
 	*x = BulkResult{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[58]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5388,7 +5634,7 @@ func (x *BulkResult) String() string {
 func (*BulkResult) ProtoMessage() {}
 
 func (x *BulkResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[58]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5401,7 +5647,7 @@ func (x *BulkResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BulkResult.ProtoReflect.Descriptor instead.
 func (*BulkResult) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{58}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *BulkResult) GetExecutionId() string {
@@ -5446,7 +5692,7 @@ type ExplainExecutionRequest struct {
 
 func (x *ExplainExecutionRequest) Reset() {
 	*x = ExplainExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[59]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5458,7 +5704,7 @@ func (x *ExplainExecutionRequest) String() string {
 func (*ExplainExecutionRequest) ProtoMessage() {}
 
 func (x *ExplainExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[59]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5471,7 +5717,7 @@ func (x *ExplainExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainExecutionRequest.ProtoReflect.Descriptor instead.
 func (*ExplainExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{59}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ExplainExecutionRequest) GetId() string {
@@ -5510,7 +5756,7 @@ type ExplainExecutionResponse struct {
 
 func (x *ExplainExecutionResponse) Reset() {
 	*x = ExplainExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[60]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5522,7 +5768,7 @@ func (x *ExplainExecutionResponse) String() string {
 func (*ExplainExecutionResponse) ProtoMessage() {}
 
 func (x *ExplainExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[60]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5535,7 +5781,7 @@ func (x *ExplainExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainExecutionResponse.ProtoReflect.Descriptor instead.
 func (*ExplainExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{60}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ExplainExecutionResponse) GetStatus() Execution_Status {
@@ -5578,7 +5824,8 @@ type WaitReason struct {
 	// delayed, backoff, callback, queue_paused, rate, limit, behind, no_worker, leased, job,
 	// members, never, iteration, child, timer, signal, update, message, webhook,
 	// calls, stalled, unread_messages, failure_workflow, canceling, compensating, kept_signals,
-	// breaker, retry_after, debounce, hold, start_delay, request, callback_url, entity, unknown_outcome.
+	// breaker, retry_after, debounce, hold, start_delay, request, callback_url, entity, unknown_outcome,
+	// remaining_effects.
 	Kind string `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`
 	// A human-readable explanation.
 	Text string `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
@@ -5598,15 +5845,17 @@ type WaitReason struct {
 	// The reference names of the awaited steps (at most 10), or the key of a concurrency limit.
 	Names []string `protobuf:"bytes,11,rep,name=names,proto3" json:"names,omitempty"`
 	// The policy that causes the wait, and the key in it.
-	Policy        string `protobuf:"bytes,12,opt,name=policy,proto3" json:"policy,omitempty"`
-	Key           string `protobuf:"bytes,13,opt,name=key,proto3" json:"key,omitempty"`
+	Policy string `protobuf:"bytes,12,opt,name=policy,proto3" json:"policy,omitempty"`
+	Key    string `protobuf:"bytes,13,opt,name=key,proto3" json:"key,omitempty"`
+	// Set for the kinds stalled and unknown_outcome in a forward-only execution.
+	Remedy        *Remedy `protobuf:"bytes,75,opt,name=remedy,proto3" json:"remedy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WaitReason) Reset() {
 	*x = WaitReason{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[61]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5618,7 +5867,7 @@ func (x *WaitReason) String() string {
 func (*WaitReason) ProtoMessage() {}
 
 func (x *WaitReason) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[61]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5631,7 +5880,7 @@ func (x *WaitReason) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitReason.ProtoReflect.Descriptor instead.
 func (*WaitReason) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{61}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *WaitReason) GetTaskId() string {
@@ -5725,6 +5974,121 @@ func (x *WaitReason) GetKey() string {
 	return ""
 }
 
+func (x *WaitReason) GetRemedy() *Remedy {
+	if x != nil {
+		return x.Remedy
+	}
+	return nil
+}
+
+// Remedy lists the operations that apply to a stall or to an unknown outcome.
+type Remedy struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The execution to act on, and the name of its definition.
+	ExecutionId string `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	Definition  string `protobuf:"bytes,2,opt,name=definition,proto3" json:"definition,omitempty"`
+	// The value for ResolveCallRequest.call. It is empty if the function's own code is stalled.
+	Call string `protobuf:"bytes,3,opt,name=call,proto3" json:"call,omitempty"`
+	// The name of the step or child, as in Execution.stalled_at.
+	Name string `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
+	// ExecutionService.Retry continues this work.
+	Retry bool `protobuf:"varint,5,opt,name=retry,proto3" json:"retry,omitempty"`
+	// The actions that ExecutionService.Resolve accepts for the call.
+	Actions []ResolveCallRequest_Action `protobuf:"varint,6,rep,packed,name=actions,proto3,enum=pawl.api.v1.ResolveCallRequest_Action" json:"actions,omitempty"`
+	// The key that the provider has received for a step.
+	IdempotencyKey string `protobuf:"bytes,7,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
+	// JSON object: the last error, as in Execution.stall_error.
+	Error         string `protobuf:"bytes,8,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Remedy) Reset() {
+	*x = Remedy{}
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[64]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Remedy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Remedy) ProtoMessage() {}
+
+func (x *Remedy) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[64]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Remedy.ProtoReflect.Descriptor instead.
+func (*Remedy) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{64}
+}
+
+func (x *Remedy) GetExecutionId() string {
+	if x != nil {
+		return x.ExecutionId
+	}
+	return ""
+}
+
+func (x *Remedy) GetDefinition() string {
+	if x != nil {
+		return x.Definition
+	}
+	return ""
+}
+
+func (x *Remedy) GetCall() string {
+	if x != nil {
+		return x.Call
+	}
+	return ""
+}
+
+func (x *Remedy) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Remedy) GetRetry() bool {
+	if x != nil {
+		return x.Retry
+	}
+	return false
+}
+
+func (x *Remedy) GetActions() []ResolveCallRequest_Action {
+	if x != nil {
+		return x.Actions
+	}
+	return nil
+}
+
+func (x *Remedy) GetIdempotencyKey() string {
+	if x != nil {
+		return x.IdempotencyKey
+	}
+	return ""
+}
+
+func (x *Remedy) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
 type InspectExecutionRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
@@ -5735,7 +6099,7 @@ type InspectExecutionRequest struct {
 
 func (x *InspectExecutionRequest) Reset() {
 	*x = InspectExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[62]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5747,7 +6111,7 @@ func (x *InspectExecutionRequest) String() string {
 func (*InspectExecutionRequest) ProtoMessage() {}
 
 func (x *InspectExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[62]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5760,7 +6124,7 @@ func (x *InspectExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectExecutionRequest.ProtoReflect.Descriptor instead.
 func (*InspectExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{62}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *InspectExecutionRequest) GetExecutionId() string {
@@ -5813,7 +6177,7 @@ type InspectExecutionResponse struct {
 
 func (x *InspectExecutionResponse) Reset() {
 	*x = InspectExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[63]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5825,7 +6189,7 @@ func (x *InspectExecutionResponse) String() string {
 func (*InspectExecutionResponse) ProtoMessage() {}
 
 func (x *InspectExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[63]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5838,7 +6202,7 @@ func (x *InspectExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectExecutionResponse.ProtoReflect.Descriptor instead.
 func (*InspectExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{63}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *InspectExecutionResponse) GetExecution() *Execution {
@@ -5943,7 +6307,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[64]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5955,7 +6319,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[64]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5968,7 +6332,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{64}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Batch) GetBranch() []*BranchLevel {
@@ -6027,7 +6391,7 @@ type BatchItem struct {
 
 func (x *BatchItem) Reset() {
 	*x = BatchItem{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[65]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6039,7 +6403,7 @@ func (x *BatchItem) String() string {
 func (*BatchItem) ProtoMessage() {}
 
 func (x *BatchItem) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[65]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6052,7 +6416,7 @@ func (x *BatchItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchItem.ProtoReflect.Descriptor instead.
 func (*BatchItem) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{65}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *BatchItem) GetItem() uint32 {
@@ -6092,7 +6456,7 @@ type Fold struct {
 
 func (x *Fold) Reset() {
 	*x = Fold{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[66]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6104,7 +6468,7 @@ func (x *Fold) String() string {
 func (*Fold) ProtoMessage() {}
 
 func (x *Fold) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[66]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6117,7 +6481,7 @@ func (x *Fold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fold.ProtoReflect.Descriptor instead.
 func (*Fold) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{66}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Fold) GetSerial() uint32 {
@@ -6165,7 +6529,7 @@ type Intervention struct {
 
 func (x *Intervention) Reset() {
 	*x = Intervention{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[67]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6177,7 +6541,7 @@ func (x *Intervention) String() string {
 func (*Intervention) ProtoMessage() {}
 
 func (x *Intervention) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[67]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6190,7 +6554,7 @@ func (x *Intervention) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Intervention.ProtoReflect.Descriptor instead.
 func (*Intervention) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{67}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Intervention) GetVerb() string {
@@ -6247,7 +6611,7 @@ type SessionRequest struct {
 
 func (x *SessionRequest) Reset() {
 	*x = SessionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[68]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6259,7 +6623,7 @@ func (x *SessionRequest) String() string {
 func (*SessionRequest) ProtoMessage() {}
 
 func (x *SessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[68]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6272,7 +6636,7 @@ func (x *SessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRequest.ProtoReflect.Descriptor instead.
 func (*SessionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{68}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *SessionRequest) GetStarts() []*SessionStart {
@@ -6302,7 +6666,7 @@ type SessionStart struct {
 
 func (x *SessionStart) Reset() {
 	*x = SessionStart{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[69]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6314,7 +6678,7 @@ func (x *SessionStart) String() string {
 func (*SessionStart) ProtoMessage() {}
 
 func (x *SessionStart) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[69]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6327,7 +6691,7 @@ func (x *SessionStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionStart.ProtoReflect.Descriptor instead.
 func (*SessionStart) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{69}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *SessionStart) GetCall() uint64 {
@@ -6361,7 +6725,7 @@ type SessionWait struct {
 
 func (x *SessionWait) Reset() {
 	*x = SessionWait{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[70]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6373,7 +6737,7 @@ func (x *SessionWait) String() string {
 func (*SessionWait) ProtoMessage() {}
 
 func (x *SessionWait) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[70]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6386,7 +6750,7 @@ func (x *SessionWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionWait.ProtoReflect.Descriptor instead.
 func (*SessionWait) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{70}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *SessionWait) GetCall() uint64 {
@@ -6414,7 +6778,7 @@ type SessionResponse struct {
 
 func (x *SessionResponse) Reset() {
 	*x = SessionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[71]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6426,7 +6790,7 @@ func (x *SessionResponse) String() string {
 func (*SessionResponse) ProtoMessage() {}
 
 func (x *SessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[71]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6439,7 +6803,7 @@ func (x *SessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionResponse.ProtoReflect.Descriptor instead.
 func (*SessionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{71}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *SessionResponse) GetStarted() []*SessionStarted {
@@ -6481,7 +6845,7 @@ type SessionStarted struct {
 
 func (x *SessionStarted) Reset() {
 	*x = SessionStarted{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[72]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6493,7 +6857,7 @@ func (x *SessionStarted) String() string {
 func (*SessionStarted) ProtoMessage() {}
 
 func (x *SessionStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[72]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6506,7 +6870,7 @@ func (x *SessionStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionStarted.ProtoReflect.Descriptor instead.
 func (*SessionStarted) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{72}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *SessionStarted) GetCall() uint64 {
@@ -6568,7 +6932,7 @@ type SessionEnded struct {
 
 func (x *SessionEnded) Reset() {
 	*x = SessionEnded{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[73]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6580,7 +6944,7 @@ func (x *SessionEnded) String() string {
 func (*SessionEnded) ProtoMessage() {}
 
 func (x *SessionEnded) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[73]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6593,7 +6957,7 @@ func (x *SessionEnded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionEnded.ProtoReflect.Descriptor instead.
 func (*SessionEnded) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{73}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *SessionEnded) GetCall() uint64 {
@@ -6656,7 +7020,7 @@ type ExportExecutionsRequest struct {
 
 func (x *ExportExecutionsRequest) Reset() {
 	*x = ExportExecutionsRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[74]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6668,7 +7032,7 @@ func (x *ExportExecutionsRequest) String() string {
 func (*ExportExecutionsRequest) ProtoMessage() {}
 
 func (x *ExportExecutionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[74]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6681,7 +7045,7 @@ func (x *ExportExecutionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportExecutionsRequest.ProtoReflect.Descriptor instead.
 func (*ExportExecutionsRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{74}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ExportExecutionsRequest) GetBehind() string {
@@ -6706,7 +7070,7 @@ type ExportExecutionsResponse struct {
 
 func (x *ExportExecutionsResponse) Reset() {
 	*x = ExportExecutionsResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[75]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6718,7 +7082,7 @@ func (x *ExportExecutionsResponse) String() string {
 func (*ExportExecutionsResponse) ProtoMessage() {}
 
 func (x *ExportExecutionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[75]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6731,7 +7095,7 @@ func (x *ExportExecutionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportExecutionsResponse.ProtoReflect.Descriptor instead.
 func (*ExportExecutionsResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{75}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ExportExecutionsResponse) GetData() []byte {
@@ -6759,7 +7123,7 @@ var File_pawl_api_v1_execution_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\n" +
-	"\x1bpawl/api/v1/execution.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pawl/api/v1/call.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/repair.proto\x1a\x18pawl/api/v1/stream.proto\x1a\x16pawl/api/v1/task.proto\"\x98\x11\n" +
+	"\x1bpawl/api/v1/execution.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pawl/api/v1/call.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/repair.proto\x1a\x18pawl/api/v1/stream.proto\x1a\x16pawl/api/v1/task.proto\"\xda\x11\n" +
 	"\tExecution\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -6823,7 +7187,10 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x11undelivered_calls\x18= \x01(\x05R\x10undeliveredCalls\x12C\n" +
 	"\x0funcertain_calls\x183 \x03(\v2\x1a.pawl.api.v1.UncertainCallR\x0euncertainCalls\x12\x14\n" +
 	"\x05build\x184 \x01(\tR\x05build\x12>\n" +
-	"\x1bearlier_round_compensations\x18> \x01(\x05R\x19earlierRoundCompensations\x1a:\n" +
+	"\x1bearlier_round_compensations\x18> \x01(\x05R\x19earlierRoundCompensations\x12!\n" +
+	"\fforward_only\x18K \x01(\bR\vforwardOnly\x12\x1d\n" +
+	"\n" +
+	"stalled_at\x18L \x01(\tR\tstalledAt\x1a:\n" +
 	"\fContextEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"s\n" +
@@ -7113,11 +7480,33 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x14require_confirmation\x18\a \x01(\bR\x13requireConfirmation\x12\x14\n" +
 	"\x05calls\x18\b \x03(\tR\x05calls\x12\x14\n" +
 	"\x05steps\x18\t \x03(\tR\x05steps\x12\x15\n" +
-	"\x05build\x18\xaa\x01 \x01(\tR\x05build\"{\n" +
+	"\x05build\x18\xaa\x01 \x01(\tR\x05build\"\xae\x01\n" +
 	"\x16RetryExecutionResponse\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\tR\bposition\x12\x18\n" +
 	"\awarning\x18\x02 \x01(\tR\awarning\x12+\n" +
-	"\x04plan\x18\x03 \x01(\v2\x17.pawl.api.v1.RepairPlanR\x04plan\"\xcf\x03\n" +
+	"\x04plan\x18\x03 \x01(\v2\x17.pawl.api.v1.RepairPlanR\x04plan\x121\n" +
+	"\askipped\x18K \x03(\v2\x17.pawl.api.v1.WaitReasonR\askipped\"\xfb\x02\n" +
+	"\x12ResolveCallRequest\x12!\n" +
+	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x12\n" +
+	"\x04call\x18\x02 \x01(\tR\x04call\x12>\n" +
+	"\x06action\x18\x03 \x01(\x0e2&.pawl.api.v1.ResolveCallRequest.ActionR\x06action\x12\x16\n" +
+	"\x06result\x18\x04 \x01(\tR\x06result\x12\x14\n" +
+	"\x05error\x18\x05 \x01(\tR\x05error\x12\x16\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\a \x01(\tR\trequestId\x12\x17\n" +
+	"\adry_run\x18\b \x01(\bR\x06dryRun\"p\n" +
+	"\x06Action\x12\x16\n" +
+	"\x12ACTION_UNSPECIFIED\x10\x00\x12\n" +
+	"\n" +
+	"\x06RESULT\x10\x01\x12\t\n" +
+	"\x05ERROR\x10\x02\x12\t\n" +
+	"\x05AGAIN\x10\x03\x12\f\n" +
+	"\bHAPPENED\x10\x04\x12\x10\n" +
+	"\fNOT_HAPPENED\x10\x05\x12\f\n" +
+	"\bNEW_WORK\x10\x06\"1\n" +
+	"\x13ResolveCallResponse\x12\x1a\n" +
+	"\bposition\x18\x01 \x01(\tR\bposition\"\xcf\x03\n" +
 	"\x15RerunExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x17\n" +
 	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12\x1d\n" +
@@ -7286,7 +7675,7 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x06status\x18\x01 \x01(\x0e2\x1d.pawl.api.v1.Execution.StatusR\x06status\x121\n" +
 	"\areasons\x18\x02 \x03(\v2\x17.pawl.api.v1.WaitReasonR\areasons\x12\x1a\n" +
 	"\bposition\x18\x03 \x01(\tR\bposition\x12\x12\n" +
-	"\x04more\x18\x04 \x01(\bR\x04more\"\xc0\x02\n" +
+	"\x04more\x18\x04 \x01(\bR\x04more\"\xed\x02\n" +
 	"\n" +
 	"WaitReason\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x10\n" +
@@ -7302,7 +7691,19 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	" \x03(\tR\x02of\x12\x14\n" +
 	"\x05names\x18\v \x03(\tR\x05names\x12\x16\n" +
 	"\x06policy\x18\f \x01(\tR\x06policy\x12\x10\n" +
-	"\x03key\x18\r \x01(\tR\x03key\"c\n" +
+	"\x03key\x18\r \x01(\tR\x03key\x12+\n" +
+	"\x06remedy\x18K \x01(\v2\x13.pawl.api.v1.RemedyR\x06remedy\"\x8a\x02\n" +
+	"\x06Remedy\x12!\n" +
+	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x1e\n" +
+	"\n" +
+	"definition\x18\x02 \x01(\tR\n" +
+	"definition\x12\x12\n" +
+	"\x04call\x18\x03 \x01(\tR\x04call\x12\x12\n" +
+	"\x04name\x18\x04 \x01(\tR\x04name\x12\x14\n" +
+	"\x05retry\x18\x05 \x01(\bR\x05retry\x12@\n" +
+	"\aactions\x18\x06 \x03(\x0e2&.pawl.api.v1.ResolveCallRequest.ActionR\aactions\x12'\n" +
+	"\x0fidempotency_key\x18\a \x01(\tR\x0eidempotencyKey\x12\x14\n" +
+	"\x05error\x18\b \x01(\tR\x05error\"c\n" +
 	"\x17InspectExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12%\n" +
 	"\x04read\x18\x02 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"\xa8\x04\n" +
@@ -7382,7 +7783,7 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x18ExportExecutionsResponse\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\tR\x04next\x12.\n" +
-	"\x04left\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x04left2\x81\x16\n" +
+	"\x04left\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x04left2\xcf\x16\n" +
 	"\x10ExecutionService\x12P\n" +
 	"\x05Start\x12\".pawl.api.v1.StartExecutionRequest\x1a#.pawl.api.v1.StartExecutionResponse\x12O\n" +
 	"\x03Get\x12 .pawl.api.v1.GetExecutionRequest\x1a!.pawl.api.v1.GetExecutionResponse\"\x03\x90\x02\x01\x12R\n" +
@@ -7403,7 +7804,8 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"Compensate\x12'.pawl.api.v1.CompensateExecutionRequest\x1a(.pawl.api.v1.CompensateExecutionResponse\x12k\n" +
 	"\x14ResolveCompensations\x12(.pawl.api.v1.ResolveCompensationsRequest\x1a).pawl.api.v1.ResolveCompensationsResponse\x12V\n" +
 	"\aRestart\x12$.pawl.api.v1.RestartExecutionRequest\x1a%.pawl.api.v1.RestartExecutionResponse\x12P\n" +
-	"\x05Retry\x12\".pawl.api.v1.RetryExecutionRequest\x1a#.pawl.api.v1.RetryExecutionResponse\x12P\n" +
+	"\x05Retry\x12\".pawl.api.v1.RetryExecutionRequest\x1a#.pawl.api.v1.RetryExecutionResponse\x12L\n" +
+	"\aResolve\x12\x1f.pawl.api.v1.ResolveCallRequest\x1a .pawl.api.v1.ResolveCallResponse\x12P\n" +
 	"\x05Rerun\x12\".pawl.api.v1.RerunExecutionRequest\x1a#.pawl.api.v1.RerunExecutionResponse\x12M\n" +
 	"\x04Skip\x12!.pawl.api.v1.SkipExecutionRequest\x1a\".pawl.api.v1.SkipExecutionResponse\x12M\n" +
 	"\x04Jump\x12!.pawl.api.v1.JumpExecutionRequest\x1a\".pawl.api.v1.JumpExecutionResponse\x12V\n" +
@@ -7431,250 +7833,260 @@ func file_pawl_api_v1_execution_proto_rawDescGZIP() []byte {
 	return file_pawl_api_v1_execution_proto_rawDescData
 }
 
-var file_pawl_api_v1_execution_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_pawl_api_v1_execution_proto_msgTypes = make([]protoimpl.MessageInfo, 82)
+var file_pawl_api_v1_execution_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_pawl_api_v1_execution_proto_msgTypes = make([]protoimpl.MessageInfo, 85)
 var file_pawl_api_v1_execution_proto_goTypes = []any{
 	(Execution_Status)(0),                   // 0: pawl.api.v1.Execution.Status
 	(StartExecutionRequest_Strategy)(0),     // 1: pawl.api.v1.StartExecutionRequest.Strategy
-	(BulkExecutionsRequest_Verb)(0),         // 2: pawl.api.v1.BulkExecutionsRequest.Verb
-	(*Execution)(nil),                       // 3: pawl.api.v1.Execution
-	(*UnreadMessage)(nil),                   // 4: pawl.api.v1.UnreadMessage
-	(*StartExecutionRequest)(nil),           // 5: pawl.api.v1.StartExecutionRequest
-	(*StartExecutionResponse)(nil),          // 6: pawl.api.v1.StartExecutionResponse
-	(*GetExecutionRequest)(nil),             // 7: pawl.api.v1.GetExecutionRequest
-	(*GetExecutionResponse)(nil),            // 8: pawl.api.v1.GetExecutionResponse
-	(*RemainingCompensation)(nil),           // 9: pawl.api.v1.RemainingCompensation
-	(*FindExecutionRequest)(nil),            // 10: pawl.api.v1.FindExecutionRequest
-	(*FindExecutionResponse)(nil),           // 11: pawl.api.v1.FindExecutionResponse
-	(*ListExecutionsRequest)(nil),           // 12: pawl.api.v1.ListExecutionsRequest
-	(*ListExecutionsResponse)(nil),          // 13: pawl.api.v1.ListExecutionsResponse
-	(*WaitExecutionRequest)(nil),            // 14: pawl.api.v1.WaitExecutionRequest
-	(*WaitExecutionResponse)(nil),           // 15: pawl.api.v1.WaitExecutionResponse
-	(*StartAndWaitRequest)(nil),             // 16: pawl.api.v1.StartAndWaitRequest
-	(*StartAndWaitResponse)(nil),            // 17: pawl.api.v1.StartAndWaitResponse
-	(*WatchExecutionRequest)(nil),           // 18: pawl.api.v1.WatchExecutionRequest
-	(*WatchExecutionResponse)(nil),          // 19: pawl.api.v1.WatchExecutionResponse
-	(*ExecutionChange)(nil),                 // 20: pawl.api.v1.ExecutionChange
-	(*SignalExecutionRequest)(nil),          // 21: pawl.api.v1.SignalExecutionRequest
-	(*SignalExecutionResponse)(nil),         // 22: pawl.api.v1.SignalExecutionResponse
-	(*PushMessageRequest)(nil),              // 23: pawl.api.v1.PushMessageRequest
-	(*PushMessageResponse)(nil),             // 24: pawl.api.v1.PushMessageResponse
-	(*PauseExecutionRequest)(nil),           // 25: pawl.api.v1.PauseExecutionRequest
-	(*PauseExecutionResponse)(nil),          // 26: pawl.api.v1.PauseExecutionResponse
-	(*ResumeExecutionRequest)(nil),          // 27: pawl.api.v1.ResumeExecutionRequest
-	(*ResumeExecutionResponse)(nil),         // 28: pawl.api.v1.ResumeExecutionResponse
-	(*TerminateExecutionRequest)(nil),       // 29: pawl.api.v1.TerminateExecutionRequest
-	(*TerminateExecutionResponse)(nil),      // 30: pawl.api.v1.TerminateExecutionResponse
-	(*CompensateExecutionRequest)(nil),      // 31: pawl.api.v1.CompensateExecutionRequest
-	(*CompensateExecutionResponse)(nil),     // 32: pawl.api.v1.CompensateExecutionResponse
-	(*ResolveCompensationsRequest)(nil),     // 33: pawl.api.v1.ResolveCompensationsRequest
-	(*ResolveCompensationsResponse)(nil),    // 34: pawl.api.v1.ResolveCompensationsResponse
-	(*CancelExecutionRequest)(nil),          // 35: pawl.api.v1.CancelExecutionRequest
-	(*CancelExecutionResponse)(nil),         // 36: pawl.api.v1.CancelExecutionResponse
-	(*RestartExecutionRequest)(nil),         // 37: pawl.api.v1.RestartExecutionRequest
-	(*RestartExecutionResponse)(nil),        // 38: pawl.api.v1.RestartExecutionResponse
-	(*RetryExecutionRequest)(nil),           // 39: pawl.api.v1.RetryExecutionRequest
-	(*RetryExecutionResponse)(nil),          // 40: pawl.api.v1.RetryExecutionResponse
-	(*RerunExecutionRequest)(nil),           // 41: pawl.api.v1.RerunExecutionRequest
-	(*RerunExecutionResponse)(nil),          // 42: pawl.api.v1.RerunExecutionResponse
-	(*SkipExecutionRequest)(nil),            // 43: pawl.api.v1.SkipExecutionRequest
-	(*SkipExecutionResponse)(nil),           // 44: pawl.api.v1.SkipExecutionResponse
-	(*JumpExecutionRequest)(nil),            // 45: pawl.api.v1.JumpExecutionRequest
-	(*JumpExecutionResponse)(nil),           // 46: pawl.api.v1.JumpExecutionResponse
-	(*UpgradeExecutionRequest)(nil),         // 47: pawl.api.v1.UpgradeExecutionRequest
-	(*UpgradeExecutionResponse)(nil),        // 48: pawl.api.v1.UpgradeExecutionResponse
-	(*SetExecutionVariablesRequest)(nil),    // 49: pawl.api.v1.SetExecutionVariablesRequest
-	(*SetExecutionVariablesResponse)(nil),   // 50: pawl.api.v1.SetExecutionVariablesResponse
-	(*ResetExecutionCallbacksRequest)(nil),  // 51: pawl.api.v1.ResetExecutionCallbacksRequest
-	(*ResetExecutionCallbacksResponse)(nil), // 52: pawl.api.v1.ResetExecutionCallbacksResponse
-	(*DecideExecutionRequest)(nil),          // 53: pawl.api.v1.DecideExecutionRequest
-	(*DecideExecutionResponse)(nil),         // 54: pawl.api.v1.DecideExecutionResponse
-	(*DeleteExecutionRequest)(nil),          // 55: pawl.api.v1.DeleteExecutionRequest
-	(*DeleteExecutionResponse)(nil),         // 56: pawl.api.v1.DeleteExecutionResponse
-	(*DeleteExecutionTreeRequest)(nil),      // 57: pawl.api.v1.DeleteExecutionTreeRequest
-	(*DeleteExecutionTreeResponse)(nil),     // 58: pawl.api.v1.DeleteExecutionTreeResponse
-	(*BulkExecutionsRequest)(nil),           // 59: pawl.api.v1.BulkExecutionsRequest
-	(*BulkExecutionsResponse)(nil),          // 60: pawl.api.v1.BulkExecutionsResponse
-	(*BulkResult)(nil),                      // 61: pawl.api.v1.BulkResult
-	(*ExplainExecutionRequest)(nil),         // 62: pawl.api.v1.ExplainExecutionRequest
-	(*ExplainExecutionResponse)(nil),        // 63: pawl.api.v1.ExplainExecutionResponse
-	(*WaitReason)(nil),                      // 64: pawl.api.v1.WaitReason
-	(*InspectExecutionRequest)(nil),         // 65: pawl.api.v1.InspectExecutionRequest
-	(*InspectExecutionResponse)(nil),        // 66: pawl.api.v1.InspectExecutionResponse
-	(*Batch)(nil),                           // 67: pawl.api.v1.Batch
-	(*BatchItem)(nil),                       // 68: pawl.api.v1.BatchItem
-	(*Fold)(nil),                            // 69: pawl.api.v1.Fold
-	(*Intervention)(nil),                    // 70: pawl.api.v1.Intervention
-	(*SessionRequest)(nil),                  // 71: pawl.api.v1.SessionRequest
-	(*SessionStart)(nil),                    // 72: pawl.api.v1.SessionStart
-	(*SessionWait)(nil),                     // 73: pawl.api.v1.SessionWait
-	(*SessionResponse)(nil),                 // 74: pawl.api.v1.SessionResponse
-	(*SessionStarted)(nil),                  // 75: pawl.api.v1.SessionStarted
-	(*SessionEnded)(nil),                    // 76: pawl.api.v1.SessionEnded
-	(*ExportExecutionsRequest)(nil),         // 77: pawl.api.v1.ExportExecutionsRequest
-	(*ExportExecutionsResponse)(nil),        // 78: pawl.api.v1.ExportExecutionsResponse
-	nil,                                     // 79: pawl.api.v1.Execution.ContextEntry
-	nil,                                     // 80: pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
-	nil,                                     // 81: pawl.api.v1.StartExecutionRequest.ContextEntry
-	nil,                                     // 82: pawl.api.v1.ListExecutionsResponse.StatusesEntry
-	nil,                                     // 83: pawl.api.v1.BulkExecutionsRequest.ConfirmEntry
-	nil,                                     // 84: pawl.api.v1.Fold.CountsEntry
-	(*timestamppb.Timestamp)(nil),           // 85: google.protobuf.Timestamp
-	(*UncertainCall)(nil),                   // 86: pawl.api.v1.UncertainCall
-	(*Problem)(nil),                         // 87: pawl.api.v1.Problem
-	(*Read)(nil),                            // 88: pawl.api.v1.Read
-	(*Task)(nil),                            // 89: pawl.api.v1.Task
-	(*GoElsewhere)(nil),                     // 90: pawl.api.v1.GoElsewhere
-	(Task_Status)(0),                        // 91: pawl.api.v1.Task.Status
-	(*RepairPlan)(nil),                      // 92: pawl.api.v1.RepairPlan
-	(*ErrorDetail)(nil),                     // 93: pawl.api.v1.ErrorDetail
-	(*BranchLevel)(nil),                     // 94: pawl.api.v1.BranchLevel
-	(*StreamExecutionRequest)(nil),          // 95: pawl.api.v1.StreamExecutionRequest
-	(*StreamExecutionResponse)(nil),         // 96: pawl.api.v1.StreamExecutionResponse
+	(ResolveCallRequest_Action)(0),          // 2: pawl.api.v1.ResolveCallRequest.Action
+	(BulkExecutionsRequest_Verb)(0),         // 3: pawl.api.v1.BulkExecutionsRequest.Verb
+	(*Execution)(nil),                       // 4: pawl.api.v1.Execution
+	(*UnreadMessage)(nil),                   // 5: pawl.api.v1.UnreadMessage
+	(*StartExecutionRequest)(nil),           // 6: pawl.api.v1.StartExecutionRequest
+	(*StartExecutionResponse)(nil),          // 7: pawl.api.v1.StartExecutionResponse
+	(*GetExecutionRequest)(nil),             // 8: pawl.api.v1.GetExecutionRequest
+	(*GetExecutionResponse)(nil),            // 9: pawl.api.v1.GetExecutionResponse
+	(*RemainingCompensation)(nil),           // 10: pawl.api.v1.RemainingCompensation
+	(*FindExecutionRequest)(nil),            // 11: pawl.api.v1.FindExecutionRequest
+	(*FindExecutionResponse)(nil),           // 12: pawl.api.v1.FindExecutionResponse
+	(*ListExecutionsRequest)(nil),           // 13: pawl.api.v1.ListExecutionsRequest
+	(*ListExecutionsResponse)(nil),          // 14: pawl.api.v1.ListExecutionsResponse
+	(*WaitExecutionRequest)(nil),            // 15: pawl.api.v1.WaitExecutionRequest
+	(*WaitExecutionResponse)(nil),           // 16: pawl.api.v1.WaitExecutionResponse
+	(*StartAndWaitRequest)(nil),             // 17: pawl.api.v1.StartAndWaitRequest
+	(*StartAndWaitResponse)(nil),            // 18: pawl.api.v1.StartAndWaitResponse
+	(*WatchExecutionRequest)(nil),           // 19: pawl.api.v1.WatchExecutionRequest
+	(*WatchExecutionResponse)(nil),          // 20: pawl.api.v1.WatchExecutionResponse
+	(*ExecutionChange)(nil),                 // 21: pawl.api.v1.ExecutionChange
+	(*SignalExecutionRequest)(nil),          // 22: pawl.api.v1.SignalExecutionRequest
+	(*SignalExecutionResponse)(nil),         // 23: pawl.api.v1.SignalExecutionResponse
+	(*PushMessageRequest)(nil),              // 24: pawl.api.v1.PushMessageRequest
+	(*PushMessageResponse)(nil),             // 25: pawl.api.v1.PushMessageResponse
+	(*PauseExecutionRequest)(nil),           // 26: pawl.api.v1.PauseExecutionRequest
+	(*PauseExecutionResponse)(nil),          // 27: pawl.api.v1.PauseExecutionResponse
+	(*ResumeExecutionRequest)(nil),          // 28: pawl.api.v1.ResumeExecutionRequest
+	(*ResumeExecutionResponse)(nil),         // 29: pawl.api.v1.ResumeExecutionResponse
+	(*TerminateExecutionRequest)(nil),       // 30: pawl.api.v1.TerminateExecutionRequest
+	(*TerminateExecutionResponse)(nil),      // 31: pawl.api.v1.TerminateExecutionResponse
+	(*CompensateExecutionRequest)(nil),      // 32: pawl.api.v1.CompensateExecutionRequest
+	(*CompensateExecutionResponse)(nil),     // 33: pawl.api.v1.CompensateExecutionResponse
+	(*ResolveCompensationsRequest)(nil),     // 34: pawl.api.v1.ResolveCompensationsRequest
+	(*ResolveCompensationsResponse)(nil),    // 35: pawl.api.v1.ResolveCompensationsResponse
+	(*CancelExecutionRequest)(nil),          // 36: pawl.api.v1.CancelExecutionRequest
+	(*CancelExecutionResponse)(nil),         // 37: pawl.api.v1.CancelExecutionResponse
+	(*RestartExecutionRequest)(nil),         // 38: pawl.api.v1.RestartExecutionRequest
+	(*RestartExecutionResponse)(nil),        // 39: pawl.api.v1.RestartExecutionResponse
+	(*RetryExecutionRequest)(nil),           // 40: pawl.api.v1.RetryExecutionRequest
+	(*RetryExecutionResponse)(nil),          // 41: pawl.api.v1.RetryExecutionResponse
+	(*ResolveCallRequest)(nil),              // 42: pawl.api.v1.ResolveCallRequest
+	(*ResolveCallResponse)(nil),             // 43: pawl.api.v1.ResolveCallResponse
+	(*RerunExecutionRequest)(nil),           // 44: pawl.api.v1.RerunExecutionRequest
+	(*RerunExecutionResponse)(nil),          // 45: pawl.api.v1.RerunExecutionResponse
+	(*SkipExecutionRequest)(nil),            // 46: pawl.api.v1.SkipExecutionRequest
+	(*SkipExecutionResponse)(nil),           // 47: pawl.api.v1.SkipExecutionResponse
+	(*JumpExecutionRequest)(nil),            // 48: pawl.api.v1.JumpExecutionRequest
+	(*JumpExecutionResponse)(nil),           // 49: pawl.api.v1.JumpExecutionResponse
+	(*UpgradeExecutionRequest)(nil),         // 50: pawl.api.v1.UpgradeExecutionRequest
+	(*UpgradeExecutionResponse)(nil),        // 51: pawl.api.v1.UpgradeExecutionResponse
+	(*SetExecutionVariablesRequest)(nil),    // 52: pawl.api.v1.SetExecutionVariablesRequest
+	(*SetExecutionVariablesResponse)(nil),   // 53: pawl.api.v1.SetExecutionVariablesResponse
+	(*ResetExecutionCallbacksRequest)(nil),  // 54: pawl.api.v1.ResetExecutionCallbacksRequest
+	(*ResetExecutionCallbacksResponse)(nil), // 55: pawl.api.v1.ResetExecutionCallbacksResponse
+	(*DecideExecutionRequest)(nil),          // 56: pawl.api.v1.DecideExecutionRequest
+	(*DecideExecutionResponse)(nil),         // 57: pawl.api.v1.DecideExecutionResponse
+	(*DeleteExecutionRequest)(nil),          // 58: pawl.api.v1.DeleteExecutionRequest
+	(*DeleteExecutionResponse)(nil),         // 59: pawl.api.v1.DeleteExecutionResponse
+	(*DeleteExecutionTreeRequest)(nil),      // 60: pawl.api.v1.DeleteExecutionTreeRequest
+	(*DeleteExecutionTreeResponse)(nil),     // 61: pawl.api.v1.DeleteExecutionTreeResponse
+	(*BulkExecutionsRequest)(nil),           // 62: pawl.api.v1.BulkExecutionsRequest
+	(*BulkExecutionsResponse)(nil),          // 63: pawl.api.v1.BulkExecutionsResponse
+	(*BulkResult)(nil),                      // 64: pawl.api.v1.BulkResult
+	(*ExplainExecutionRequest)(nil),         // 65: pawl.api.v1.ExplainExecutionRequest
+	(*ExplainExecutionResponse)(nil),        // 66: pawl.api.v1.ExplainExecutionResponse
+	(*WaitReason)(nil),                      // 67: pawl.api.v1.WaitReason
+	(*Remedy)(nil),                          // 68: pawl.api.v1.Remedy
+	(*InspectExecutionRequest)(nil),         // 69: pawl.api.v1.InspectExecutionRequest
+	(*InspectExecutionResponse)(nil),        // 70: pawl.api.v1.InspectExecutionResponse
+	(*Batch)(nil),                           // 71: pawl.api.v1.Batch
+	(*BatchItem)(nil),                       // 72: pawl.api.v1.BatchItem
+	(*Fold)(nil),                            // 73: pawl.api.v1.Fold
+	(*Intervention)(nil),                    // 74: pawl.api.v1.Intervention
+	(*SessionRequest)(nil),                  // 75: pawl.api.v1.SessionRequest
+	(*SessionStart)(nil),                    // 76: pawl.api.v1.SessionStart
+	(*SessionWait)(nil),                     // 77: pawl.api.v1.SessionWait
+	(*SessionResponse)(nil),                 // 78: pawl.api.v1.SessionResponse
+	(*SessionStarted)(nil),                  // 79: pawl.api.v1.SessionStarted
+	(*SessionEnded)(nil),                    // 80: pawl.api.v1.SessionEnded
+	(*ExportExecutionsRequest)(nil),         // 81: pawl.api.v1.ExportExecutionsRequest
+	(*ExportExecutionsResponse)(nil),        // 82: pawl.api.v1.ExportExecutionsResponse
+	nil,                                     // 83: pawl.api.v1.Execution.ContextEntry
+	nil,                                     // 84: pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
+	nil,                                     // 85: pawl.api.v1.StartExecutionRequest.ContextEntry
+	nil,                                     // 86: pawl.api.v1.ListExecutionsResponse.StatusesEntry
+	nil,                                     // 87: pawl.api.v1.BulkExecutionsRequest.ConfirmEntry
+	nil,                                     // 88: pawl.api.v1.Fold.CountsEntry
+	(*timestamppb.Timestamp)(nil),           // 89: google.protobuf.Timestamp
+	(*UncertainCall)(nil),                   // 90: pawl.api.v1.UncertainCall
+	(*Problem)(nil),                         // 91: pawl.api.v1.Problem
+	(*Read)(nil),                            // 92: pawl.api.v1.Read
+	(*Task)(nil),                            // 93: pawl.api.v1.Task
+	(*GoElsewhere)(nil),                     // 94: pawl.api.v1.GoElsewhere
+	(Task_Status)(0),                        // 95: pawl.api.v1.Task.Status
+	(*RepairPlan)(nil),                      // 96: pawl.api.v1.RepairPlan
+	(*ErrorDetail)(nil),                     // 97: pawl.api.v1.ErrorDetail
+	(*BranchLevel)(nil),                     // 98: pawl.api.v1.BranchLevel
+	(*StreamExecutionRequest)(nil),          // 99: pawl.api.v1.StreamExecutionRequest
+	(*StreamExecutionResponse)(nil),         // 100: pawl.api.v1.StreamExecutionResponse
 }
 var file_pawl_api_v1_execution_proto_depIdxs = []int32{
 	0,   // 0: pawl.api.v1.Execution.status:type_name -> pawl.api.v1.Execution.Status
-	85,  // 1: pawl.api.v1.Execution.created:type_name -> google.protobuf.Timestamp
-	85,  // 2: pawl.api.v1.Execution.updated:type_name -> google.protobuf.Timestamp
-	85,  // 3: pawl.api.v1.Execution.ended:type_name -> google.protobuf.Timestamp
-	79,  // 4: pawl.api.v1.Execution.context:type_name -> pawl.api.v1.Execution.ContextEntry
-	85,  // 5: pawl.api.v1.Execution.delayed_until:type_name -> google.protobuf.Timestamp
-	86,  // 6: pawl.api.v1.Execution.uncertain_calls:type_name -> pawl.api.v1.UncertainCall
-	85,  // 7: pawl.api.v1.UnreadMessage.received:type_name -> google.protobuf.Timestamp
+	89,  // 1: pawl.api.v1.Execution.created:type_name -> google.protobuf.Timestamp
+	89,  // 2: pawl.api.v1.Execution.updated:type_name -> google.protobuf.Timestamp
+	89,  // 3: pawl.api.v1.Execution.ended:type_name -> google.protobuf.Timestamp
+	83,  // 4: pawl.api.v1.Execution.context:type_name -> pawl.api.v1.Execution.ContextEntry
+	89,  // 5: pawl.api.v1.Execution.delayed_until:type_name -> google.protobuf.Timestamp
+	90,  // 6: pawl.api.v1.Execution.uncertain_calls:type_name -> pawl.api.v1.UncertainCall
+	89,  // 7: pawl.api.v1.UnreadMessage.received:type_name -> google.protobuf.Timestamp
 	1,   // 8: pawl.api.v1.StartExecutionRequest.strategy:type_name -> pawl.api.v1.StartExecutionRequest.Strategy
-	80,  // 9: pawl.api.v1.StartExecutionRequest.task_to_domain:type_name -> pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
-	81,  // 10: pawl.api.v1.StartExecutionRequest.context:type_name -> pawl.api.v1.StartExecutionRequest.ContextEntry
-	87,  // 11: pawl.api.v1.StartExecutionResponse.warnings:type_name -> pawl.api.v1.Problem
-	88,  // 12: pawl.api.v1.GetExecutionRequest.read:type_name -> pawl.api.v1.Read
-	3,   // 13: pawl.api.v1.GetExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	89,  // 14: pawl.api.v1.GetExecutionResponse.tasks:type_name -> pawl.api.v1.Task
-	4,   // 15: pawl.api.v1.GetExecutionResponse.unread_messages:type_name -> pawl.api.v1.UnreadMessage
-	9,   // 16: pawl.api.v1.GetExecutionResponse.compensations:type_name -> pawl.api.v1.RemainingCompensation
-	88,  // 17: pawl.api.v1.FindExecutionRequest.read:type_name -> pawl.api.v1.Read
+	84,  // 9: pawl.api.v1.StartExecutionRequest.task_to_domain:type_name -> pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
+	85,  // 10: pawl.api.v1.StartExecutionRequest.context:type_name -> pawl.api.v1.StartExecutionRequest.ContextEntry
+	91,  // 11: pawl.api.v1.StartExecutionResponse.warnings:type_name -> pawl.api.v1.Problem
+	92,  // 12: pawl.api.v1.GetExecutionRequest.read:type_name -> pawl.api.v1.Read
+	4,   // 13: pawl.api.v1.GetExecutionResponse.execution:type_name -> pawl.api.v1.Execution
+	93,  // 14: pawl.api.v1.GetExecutionResponse.tasks:type_name -> pawl.api.v1.Task
+	5,   // 15: pawl.api.v1.GetExecutionResponse.unread_messages:type_name -> pawl.api.v1.UnreadMessage
+	10,  // 16: pawl.api.v1.GetExecutionResponse.compensations:type_name -> pawl.api.v1.RemainingCompensation
+	92,  // 17: pawl.api.v1.FindExecutionRequest.read:type_name -> pawl.api.v1.Read
 	0,   // 18: pawl.api.v1.ListExecutionsRequest.status:type_name -> pawl.api.v1.Execution.Status
-	88,  // 19: pawl.api.v1.ListExecutionsRequest.read:type_name -> pawl.api.v1.Read
-	3,   // 20: pawl.api.v1.ListExecutionsResponse.executions:type_name -> pawl.api.v1.Execution
-	82,  // 21: pawl.api.v1.ListExecutionsResponse.statuses:type_name -> pawl.api.v1.ListExecutionsResponse.StatusesEntry
-	3,   // 22: pawl.api.v1.WaitExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	89,  // 23: pawl.api.v1.WaitExecutionResponse.reached:type_name -> pawl.api.v1.Task
-	5,   // 24: pawl.api.v1.StartAndWaitRequest.start:type_name -> pawl.api.v1.StartExecutionRequest
-	3,   // 25: pawl.api.v1.StartAndWaitResponse.execution:type_name -> pawl.api.v1.Execution
-	89,  // 26: pawl.api.v1.StartAndWaitResponse.reached:type_name -> pawl.api.v1.Task
-	87,  // 27: pawl.api.v1.StartAndWaitResponse.warnings:type_name -> pawl.api.v1.Problem
-	3,   // 28: pawl.api.v1.WatchExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	89,  // 29: pawl.api.v1.WatchExecutionResponse.tasks:type_name -> pawl.api.v1.Task
-	20,  // 30: pawl.api.v1.WatchExecutionResponse.changes:type_name -> pawl.api.v1.ExecutionChange
-	90,  // 31: pawl.api.v1.WatchExecutionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
-	85,  // 32: pawl.api.v1.ExecutionChange.time:type_name -> google.protobuf.Timestamp
+	92,  // 19: pawl.api.v1.ListExecutionsRequest.read:type_name -> pawl.api.v1.Read
+	4,   // 20: pawl.api.v1.ListExecutionsResponse.executions:type_name -> pawl.api.v1.Execution
+	86,  // 21: pawl.api.v1.ListExecutionsResponse.statuses:type_name -> pawl.api.v1.ListExecutionsResponse.StatusesEntry
+	4,   // 22: pawl.api.v1.WaitExecutionResponse.execution:type_name -> pawl.api.v1.Execution
+	93,  // 23: pawl.api.v1.WaitExecutionResponse.reached:type_name -> pawl.api.v1.Task
+	6,   // 24: pawl.api.v1.StartAndWaitRequest.start:type_name -> pawl.api.v1.StartExecutionRequest
+	4,   // 25: pawl.api.v1.StartAndWaitResponse.execution:type_name -> pawl.api.v1.Execution
+	93,  // 26: pawl.api.v1.StartAndWaitResponse.reached:type_name -> pawl.api.v1.Task
+	91,  // 27: pawl.api.v1.StartAndWaitResponse.warnings:type_name -> pawl.api.v1.Problem
+	4,   // 28: pawl.api.v1.WatchExecutionResponse.execution:type_name -> pawl.api.v1.Execution
+	93,  // 29: pawl.api.v1.WatchExecutionResponse.tasks:type_name -> pawl.api.v1.Task
+	21,  // 30: pawl.api.v1.WatchExecutionResponse.changes:type_name -> pawl.api.v1.ExecutionChange
+	94,  // 31: pawl.api.v1.WatchExecutionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
+	89,  // 32: pawl.api.v1.ExecutionChange.time:type_name -> google.protobuf.Timestamp
 	0,   // 33: pawl.api.v1.ExecutionChange.status:type_name -> pawl.api.v1.Execution.Status
-	91,  // 34: pawl.api.v1.ExecutionChange.task_status:type_name -> pawl.api.v1.Task.Status
-	91,  // 35: pawl.api.v1.SignalExecutionRequest.status:type_name -> pawl.api.v1.Task.Status
-	92,  // 36: pawl.api.v1.RestartExecutionResponse.plan:type_name -> pawl.api.v1.RepairPlan
-	92,  // 37: pawl.api.v1.RetryExecutionResponse.plan:type_name -> pawl.api.v1.RepairPlan
-	92,  // 38: pawl.api.v1.RerunExecutionResponse.plan:type_name -> pawl.api.v1.RepairPlan
-	92,  // 39: pawl.api.v1.UpgradeExecutionResponse.plan:type_name -> pawl.api.v1.RepairPlan
-	2,   // 40: pawl.api.v1.BulkExecutionsRequest.verb:type_name -> pawl.api.v1.BulkExecutionsRequest.Verb
-	83,  // 41: pawl.api.v1.BulkExecutionsRequest.confirm:type_name -> pawl.api.v1.BulkExecutionsRequest.ConfirmEntry
-	61,  // 42: pawl.api.v1.BulkExecutionsResponse.results:type_name -> pawl.api.v1.BulkResult
-	93,  // 43: pawl.api.v1.BulkResult.error:type_name -> pawl.api.v1.ErrorDetail
-	92,  // 44: pawl.api.v1.BulkResult.plan:type_name -> pawl.api.v1.RepairPlan
-	88,  // 45: pawl.api.v1.ExplainExecutionRequest.read:type_name -> pawl.api.v1.Read
-	0,   // 46: pawl.api.v1.ExplainExecutionResponse.status:type_name -> pawl.api.v1.Execution.Status
-	64,  // 47: pawl.api.v1.ExplainExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
-	85,  // 48: pawl.api.v1.WaitReason.until:type_name -> google.protobuf.Timestamp
-	88,  // 49: pawl.api.v1.InspectExecutionRequest.read:type_name -> pawl.api.v1.Read
-	3,   // 50: pawl.api.v1.InspectExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	85,  // 51: pawl.api.v1.InspectExecutionResponse.now:type_name -> google.protobuf.Timestamp
-	89,  // 52: pawl.api.v1.InspectExecutionResponse.tasks:type_name -> pawl.api.v1.Task
-	69,  // 53: pawl.api.v1.InspectExecutionResponse.folds:type_name -> pawl.api.v1.Fold
-	64,  // 54: pawl.api.v1.InspectExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
-	70,  // 55: pawl.api.v1.InspectExecutionResponse.interventions:type_name -> pawl.api.v1.Intervention
-	4,   // 56: pawl.api.v1.InspectExecutionResponse.unread_messages:type_name -> pawl.api.v1.UnreadMessage
-	67,  // 57: pawl.api.v1.InspectExecutionResponse.batches:type_name -> pawl.api.v1.Batch
-	94,  // 58: pawl.api.v1.Batch.branch:type_name -> pawl.api.v1.BranchLevel
-	68,  // 59: pawl.api.v1.Batch.items:type_name -> pawl.api.v1.BatchItem
-	91,  // 60: pawl.api.v1.BatchItem.status:type_name -> pawl.api.v1.Task.Status
-	84,  // 61: pawl.api.v1.Fold.counts:type_name -> pawl.api.v1.Fold.CountsEntry
-	85,  // 62: pawl.api.v1.Intervention.time:type_name -> google.protobuf.Timestamp
-	72,  // 63: pawl.api.v1.SessionRequest.starts:type_name -> pawl.api.v1.SessionStart
-	73,  // 64: pawl.api.v1.SessionRequest.waits:type_name -> pawl.api.v1.SessionWait
-	5,   // 65: pawl.api.v1.SessionStart.start:type_name -> pawl.api.v1.StartExecutionRequest
-	75,  // 66: pawl.api.v1.SessionResponse.started:type_name -> pawl.api.v1.SessionStarted
-	76,  // 67: pawl.api.v1.SessionResponse.ended:type_name -> pawl.api.v1.SessionEnded
-	90,  // 68: pawl.api.v1.SessionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
-	93,  // 69: pawl.api.v1.SessionStarted.error:type_name -> pawl.api.v1.ErrorDetail
-	0,   // 70: pawl.api.v1.SessionEnded.status:type_name -> pawl.api.v1.Execution.Status
-	93,  // 71: pawl.api.v1.SessionEnded.error:type_name -> pawl.api.v1.ErrorDetail
-	85,  // 72: pawl.api.v1.ExportExecutionsResponse.left:type_name -> google.protobuf.Timestamp
-	5,   // 73: pawl.api.v1.ExecutionService.Start:input_type -> pawl.api.v1.StartExecutionRequest
-	7,   // 74: pawl.api.v1.ExecutionService.Get:input_type -> pawl.api.v1.GetExecutionRequest
-	10,  // 75: pawl.api.v1.ExecutionService.Find:input_type -> pawl.api.v1.FindExecutionRequest
-	12,  // 76: pawl.api.v1.ExecutionService.List:input_type -> pawl.api.v1.ListExecutionsRequest
-	16,  // 77: pawl.api.v1.ExecutionService.StartAndWait:input_type -> pawl.api.v1.StartAndWaitRequest
-	14,  // 78: pawl.api.v1.ExecutionService.Wait:input_type -> pawl.api.v1.WaitExecutionRequest
-	77,  // 79: pawl.api.v1.ExecutionService.Export:input_type -> pawl.api.v1.ExportExecutionsRequest
-	18,  // 80: pawl.api.v1.ExecutionService.Watch:input_type -> pawl.api.v1.WatchExecutionRequest
-	95,  // 81: pawl.api.v1.ExecutionService.Stream:input_type -> pawl.api.v1.StreamExecutionRequest
-	21,  // 82: pawl.api.v1.ExecutionService.Signal:input_type -> pawl.api.v1.SignalExecutionRequest
-	23,  // 83: pawl.api.v1.ExecutionService.PushMessage:input_type -> pawl.api.v1.PushMessageRequest
-	25,  // 84: pawl.api.v1.ExecutionService.Pause:input_type -> pawl.api.v1.PauseExecutionRequest
-	27,  // 85: pawl.api.v1.ExecutionService.Resume:input_type -> pawl.api.v1.ResumeExecutionRequest
-	29,  // 86: pawl.api.v1.ExecutionService.Terminate:input_type -> pawl.api.v1.TerminateExecutionRequest
-	35,  // 87: pawl.api.v1.ExecutionService.Cancel:input_type -> pawl.api.v1.CancelExecutionRequest
-	31,  // 88: pawl.api.v1.ExecutionService.Compensate:input_type -> pawl.api.v1.CompensateExecutionRequest
-	33,  // 89: pawl.api.v1.ExecutionService.ResolveCompensations:input_type -> pawl.api.v1.ResolveCompensationsRequest
-	37,  // 90: pawl.api.v1.ExecutionService.Restart:input_type -> pawl.api.v1.RestartExecutionRequest
-	39,  // 91: pawl.api.v1.ExecutionService.Retry:input_type -> pawl.api.v1.RetryExecutionRequest
-	41,  // 92: pawl.api.v1.ExecutionService.Rerun:input_type -> pawl.api.v1.RerunExecutionRequest
-	43,  // 93: pawl.api.v1.ExecutionService.Skip:input_type -> pawl.api.v1.SkipExecutionRequest
-	45,  // 94: pawl.api.v1.ExecutionService.Jump:input_type -> pawl.api.v1.JumpExecutionRequest
-	47,  // 95: pawl.api.v1.ExecutionService.Upgrade:input_type -> pawl.api.v1.UpgradeExecutionRequest
-	49,  // 96: pawl.api.v1.ExecutionService.SetVariables:input_type -> pawl.api.v1.SetExecutionVariablesRequest
-	51,  // 97: pawl.api.v1.ExecutionService.ResetCallbacks:input_type -> pawl.api.v1.ResetExecutionCallbacksRequest
-	53,  // 98: pawl.api.v1.ExecutionService.Decide:input_type -> pawl.api.v1.DecideExecutionRequest
-	55,  // 99: pawl.api.v1.ExecutionService.Delete:input_type -> pawl.api.v1.DeleteExecutionRequest
-	57,  // 100: pawl.api.v1.ExecutionService.DeleteTree:input_type -> pawl.api.v1.DeleteExecutionTreeRequest
-	59,  // 101: pawl.api.v1.ExecutionService.Bulk:input_type -> pawl.api.v1.BulkExecutionsRequest
-	62,  // 102: pawl.api.v1.ExecutionService.Explain:input_type -> pawl.api.v1.ExplainExecutionRequest
-	65,  // 103: pawl.api.v1.ExecutionService.Inspect:input_type -> pawl.api.v1.InspectExecutionRequest
-	71,  // 104: pawl.api.v1.ExecutionService.Session:input_type -> pawl.api.v1.SessionRequest
-	6,   // 105: pawl.api.v1.ExecutionService.Start:output_type -> pawl.api.v1.StartExecutionResponse
-	8,   // 106: pawl.api.v1.ExecutionService.Get:output_type -> pawl.api.v1.GetExecutionResponse
-	11,  // 107: pawl.api.v1.ExecutionService.Find:output_type -> pawl.api.v1.FindExecutionResponse
-	13,  // 108: pawl.api.v1.ExecutionService.List:output_type -> pawl.api.v1.ListExecutionsResponse
-	17,  // 109: pawl.api.v1.ExecutionService.StartAndWait:output_type -> pawl.api.v1.StartAndWaitResponse
-	15,  // 110: pawl.api.v1.ExecutionService.Wait:output_type -> pawl.api.v1.WaitExecutionResponse
-	78,  // 111: pawl.api.v1.ExecutionService.Export:output_type -> pawl.api.v1.ExportExecutionsResponse
-	19,  // 112: pawl.api.v1.ExecutionService.Watch:output_type -> pawl.api.v1.WatchExecutionResponse
-	96,  // 113: pawl.api.v1.ExecutionService.Stream:output_type -> pawl.api.v1.StreamExecutionResponse
-	22,  // 114: pawl.api.v1.ExecutionService.Signal:output_type -> pawl.api.v1.SignalExecutionResponse
-	24,  // 115: pawl.api.v1.ExecutionService.PushMessage:output_type -> pawl.api.v1.PushMessageResponse
-	26,  // 116: pawl.api.v1.ExecutionService.Pause:output_type -> pawl.api.v1.PauseExecutionResponse
-	28,  // 117: pawl.api.v1.ExecutionService.Resume:output_type -> pawl.api.v1.ResumeExecutionResponse
-	30,  // 118: pawl.api.v1.ExecutionService.Terminate:output_type -> pawl.api.v1.TerminateExecutionResponse
-	36,  // 119: pawl.api.v1.ExecutionService.Cancel:output_type -> pawl.api.v1.CancelExecutionResponse
-	32,  // 120: pawl.api.v1.ExecutionService.Compensate:output_type -> pawl.api.v1.CompensateExecutionResponse
-	34,  // 121: pawl.api.v1.ExecutionService.ResolveCompensations:output_type -> pawl.api.v1.ResolveCompensationsResponse
-	38,  // 122: pawl.api.v1.ExecutionService.Restart:output_type -> pawl.api.v1.RestartExecutionResponse
-	40,  // 123: pawl.api.v1.ExecutionService.Retry:output_type -> pawl.api.v1.RetryExecutionResponse
-	42,  // 124: pawl.api.v1.ExecutionService.Rerun:output_type -> pawl.api.v1.RerunExecutionResponse
-	44,  // 125: pawl.api.v1.ExecutionService.Skip:output_type -> pawl.api.v1.SkipExecutionResponse
-	46,  // 126: pawl.api.v1.ExecutionService.Jump:output_type -> pawl.api.v1.JumpExecutionResponse
-	48,  // 127: pawl.api.v1.ExecutionService.Upgrade:output_type -> pawl.api.v1.UpgradeExecutionResponse
-	50,  // 128: pawl.api.v1.ExecutionService.SetVariables:output_type -> pawl.api.v1.SetExecutionVariablesResponse
-	52,  // 129: pawl.api.v1.ExecutionService.ResetCallbacks:output_type -> pawl.api.v1.ResetExecutionCallbacksResponse
-	54,  // 130: pawl.api.v1.ExecutionService.Decide:output_type -> pawl.api.v1.DecideExecutionResponse
-	56,  // 131: pawl.api.v1.ExecutionService.Delete:output_type -> pawl.api.v1.DeleteExecutionResponse
-	58,  // 132: pawl.api.v1.ExecutionService.DeleteTree:output_type -> pawl.api.v1.DeleteExecutionTreeResponse
-	60,  // 133: pawl.api.v1.ExecutionService.Bulk:output_type -> pawl.api.v1.BulkExecutionsResponse
-	63,  // 134: pawl.api.v1.ExecutionService.Explain:output_type -> pawl.api.v1.ExplainExecutionResponse
-	66,  // 135: pawl.api.v1.ExecutionService.Inspect:output_type -> pawl.api.v1.InspectExecutionResponse
-	74,  // 136: pawl.api.v1.ExecutionService.Session:output_type -> pawl.api.v1.SessionResponse
-	105, // [105:137] is the sub-list for method output_type
-	73,  // [73:105] is the sub-list for method input_type
-	73,  // [73:73] is the sub-list for extension type_name
-	73,  // [73:73] is the sub-list for extension extendee
-	0,   // [0:73] is the sub-list for field type_name
+	95,  // 34: pawl.api.v1.ExecutionChange.task_status:type_name -> pawl.api.v1.Task.Status
+	95,  // 35: pawl.api.v1.SignalExecutionRequest.status:type_name -> pawl.api.v1.Task.Status
+	96,  // 36: pawl.api.v1.RestartExecutionResponse.plan:type_name -> pawl.api.v1.RepairPlan
+	96,  // 37: pawl.api.v1.RetryExecutionResponse.plan:type_name -> pawl.api.v1.RepairPlan
+	67,  // 38: pawl.api.v1.RetryExecutionResponse.skipped:type_name -> pawl.api.v1.WaitReason
+	2,   // 39: pawl.api.v1.ResolveCallRequest.action:type_name -> pawl.api.v1.ResolveCallRequest.Action
+	96,  // 40: pawl.api.v1.RerunExecutionResponse.plan:type_name -> pawl.api.v1.RepairPlan
+	96,  // 41: pawl.api.v1.UpgradeExecutionResponse.plan:type_name -> pawl.api.v1.RepairPlan
+	3,   // 42: pawl.api.v1.BulkExecutionsRequest.verb:type_name -> pawl.api.v1.BulkExecutionsRequest.Verb
+	87,  // 43: pawl.api.v1.BulkExecutionsRequest.confirm:type_name -> pawl.api.v1.BulkExecutionsRequest.ConfirmEntry
+	64,  // 44: pawl.api.v1.BulkExecutionsResponse.results:type_name -> pawl.api.v1.BulkResult
+	97,  // 45: pawl.api.v1.BulkResult.error:type_name -> pawl.api.v1.ErrorDetail
+	96,  // 46: pawl.api.v1.BulkResult.plan:type_name -> pawl.api.v1.RepairPlan
+	92,  // 47: pawl.api.v1.ExplainExecutionRequest.read:type_name -> pawl.api.v1.Read
+	0,   // 48: pawl.api.v1.ExplainExecutionResponse.status:type_name -> pawl.api.v1.Execution.Status
+	67,  // 49: pawl.api.v1.ExplainExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
+	89,  // 50: pawl.api.v1.WaitReason.until:type_name -> google.protobuf.Timestamp
+	68,  // 51: pawl.api.v1.WaitReason.remedy:type_name -> pawl.api.v1.Remedy
+	2,   // 52: pawl.api.v1.Remedy.actions:type_name -> pawl.api.v1.ResolveCallRequest.Action
+	92,  // 53: pawl.api.v1.InspectExecutionRequest.read:type_name -> pawl.api.v1.Read
+	4,   // 54: pawl.api.v1.InspectExecutionResponse.execution:type_name -> pawl.api.v1.Execution
+	89,  // 55: pawl.api.v1.InspectExecutionResponse.now:type_name -> google.protobuf.Timestamp
+	93,  // 56: pawl.api.v1.InspectExecutionResponse.tasks:type_name -> pawl.api.v1.Task
+	73,  // 57: pawl.api.v1.InspectExecutionResponse.folds:type_name -> pawl.api.v1.Fold
+	67,  // 58: pawl.api.v1.InspectExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
+	74,  // 59: pawl.api.v1.InspectExecutionResponse.interventions:type_name -> pawl.api.v1.Intervention
+	5,   // 60: pawl.api.v1.InspectExecutionResponse.unread_messages:type_name -> pawl.api.v1.UnreadMessage
+	71,  // 61: pawl.api.v1.InspectExecutionResponse.batches:type_name -> pawl.api.v1.Batch
+	98,  // 62: pawl.api.v1.Batch.branch:type_name -> pawl.api.v1.BranchLevel
+	72,  // 63: pawl.api.v1.Batch.items:type_name -> pawl.api.v1.BatchItem
+	95,  // 64: pawl.api.v1.BatchItem.status:type_name -> pawl.api.v1.Task.Status
+	88,  // 65: pawl.api.v1.Fold.counts:type_name -> pawl.api.v1.Fold.CountsEntry
+	89,  // 66: pawl.api.v1.Intervention.time:type_name -> google.protobuf.Timestamp
+	76,  // 67: pawl.api.v1.SessionRequest.starts:type_name -> pawl.api.v1.SessionStart
+	77,  // 68: pawl.api.v1.SessionRequest.waits:type_name -> pawl.api.v1.SessionWait
+	6,   // 69: pawl.api.v1.SessionStart.start:type_name -> pawl.api.v1.StartExecutionRequest
+	79,  // 70: pawl.api.v1.SessionResponse.started:type_name -> pawl.api.v1.SessionStarted
+	80,  // 71: pawl.api.v1.SessionResponse.ended:type_name -> pawl.api.v1.SessionEnded
+	94,  // 72: pawl.api.v1.SessionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
+	97,  // 73: pawl.api.v1.SessionStarted.error:type_name -> pawl.api.v1.ErrorDetail
+	0,   // 74: pawl.api.v1.SessionEnded.status:type_name -> pawl.api.v1.Execution.Status
+	97,  // 75: pawl.api.v1.SessionEnded.error:type_name -> pawl.api.v1.ErrorDetail
+	89,  // 76: pawl.api.v1.ExportExecutionsResponse.left:type_name -> google.protobuf.Timestamp
+	6,   // 77: pawl.api.v1.ExecutionService.Start:input_type -> pawl.api.v1.StartExecutionRequest
+	8,   // 78: pawl.api.v1.ExecutionService.Get:input_type -> pawl.api.v1.GetExecutionRequest
+	11,  // 79: pawl.api.v1.ExecutionService.Find:input_type -> pawl.api.v1.FindExecutionRequest
+	13,  // 80: pawl.api.v1.ExecutionService.List:input_type -> pawl.api.v1.ListExecutionsRequest
+	17,  // 81: pawl.api.v1.ExecutionService.StartAndWait:input_type -> pawl.api.v1.StartAndWaitRequest
+	15,  // 82: pawl.api.v1.ExecutionService.Wait:input_type -> pawl.api.v1.WaitExecutionRequest
+	81,  // 83: pawl.api.v1.ExecutionService.Export:input_type -> pawl.api.v1.ExportExecutionsRequest
+	19,  // 84: pawl.api.v1.ExecutionService.Watch:input_type -> pawl.api.v1.WatchExecutionRequest
+	99,  // 85: pawl.api.v1.ExecutionService.Stream:input_type -> pawl.api.v1.StreamExecutionRequest
+	22,  // 86: pawl.api.v1.ExecutionService.Signal:input_type -> pawl.api.v1.SignalExecutionRequest
+	24,  // 87: pawl.api.v1.ExecutionService.PushMessage:input_type -> pawl.api.v1.PushMessageRequest
+	26,  // 88: pawl.api.v1.ExecutionService.Pause:input_type -> pawl.api.v1.PauseExecutionRequest
+	28,  // 89: pawl.api.v1.ExecutionService.Resume:input_type -> pawl.api.v1.ResumeExecutionRequest
+	30,  // 90: pawl.api.v1.ExecutionService.Terminate:input_type -> pawl.api.v1.TerminateExecutionRequest
+	36,  // 91: pawl.api.v1.ExecutionService.Cancel:input_type -> pawl.api.v1.CancelExecutionRequest
+	32,  // 92: pawl.api.v1.ExecutionService.Compensate:input_type -> pawl.api.v1.CompensateExecutionRequest
+	34,  // 93: pawl.api.v1.ExecutionService.ResolveCompensations:input_type -> pawl.api.v1.ResolveCompensationsRequest
+	38,  // 94: pawl.api.v1.ExecutionService.Restart:input_type -> pawl.api.v1.RestartExecutionRequest
+	40,  // 95: pawl.api.v1.ExecutionService.Retry:input_type -> pawl.api.v1.RetryExecutionRequest
+	42,  // 96: pawl.api.v1.ExecutionService.Resolve:input_type -> pawl.api.v1.ResolveCallRequest
+	44,  // 97: pawl.api.v1.ExecutionService.Rerun:input_type -> pawl.api.v1.RerunExecutionRequest
+	46,  // 98: pawl.api.v1.ExecutionService.Skip:input_type -> pawl.api.v1.SkipExecutionRequest
+	48,  // 99: pawl.api.v1.ExecutionService.Jump:input_type -> pawl.api.v1.JumpExecutionRequest
+	50,  // 100: pawl.api.v1.ExecutionService.Upgrade:input_type -> pawl.api.v1.UpgradeExecutionRequest
+	52,  // 101: pawl.api.v1.ExecutionService.SetVariables:input_type -> pawl.api.v1.SetExecutionVariablesRequest
+	54,  // 102: pawl.api.v1.ExecutionService.ResetCallbacks:input_type -> pawl.api.v1.ResetExecutionCallbacksRequest
+	56,  // 103: pawl.api.v1.ExecutionService.Decide:input_type -> pawl.api.v1.DecideExecutionRequest
+	58,  // 104: pawl.api.v1.ExecutionService.Delete:input_type -> pawl.api.v1.DeleteExecutionRequest
+	60,  // 105: pawl.api.v1.ExecutionService.DeleteTree:input_type -> pawl.api.v1.DeleteExecutionTreeRequest
+	62,  // 106: pawl.api.v1.ExecutionService.Bulk:input_type -> pawl.api.v1.BulkExecutionsRequest
+	65,  // 107: pawl.api.v1.ExecutionService.Explain:input_type -> pawl.api.v1.ExplainExecutionRequest
+	69,  // 108: pawl.api.v1.ExecutionService.Inspect:input_type -> pawl.api.v1.InspectExecutionRequest
+	75,  // 109: pawl.api.v1.ExecutionService.Session:input_type -> pawl.api.v1.SessionRequest
+	7,   // 110: pawl.api.v1.ExecutionService.Start:output_type -> pawl.api.v1.StartExecutionResponse
+	9,   // 111: pawl.api.v1.ExecutionService.Get:output_type -> pawl.api.v1.GetExecutionResponse
+	12,  // 112: pawl.api.v1.ExecutionService.Find:output_type -> pawl.api.v1.FindExecutionResponse
+	14,  // 113: pawl.api.v1.ExecutionService.List:output_type -> pawl.api.v1.ListExecutionsResponse
+	18,  // 114: pawl.api.v1.ExecutionService.StartAndWait:output_type -> pawl.api.v1.StartAndWaitResponse
+	16,  // 115: pawl.api.v1.ExecutionService.Wait:output_type -> pawl.api.v1.WaitExecutionResponse
+	82,  // 116: pawl.api.v1.ExecutionService.Export:output_type -> pawl.api.v1.ExportExecutionsResponse
+	20,  // 117: pawl.api.v1.ExecutionService.Watch:output_type -> pawl.api.v1.WatchExecutionResponse
+	100, // 118: pawl.api.v1.ExecutionService.Stream:output_type -> pawl.api.v1.StreamExecutionResponse
+	23,  // 119: pawl.api.v1.ExecutionService.Signal:output_type -> pawl.api.v1.SignalExecutionResponse
+	25,  // 120: pawl.api.v1.ExecutionService.PushMessage:output_type -> pawl.api.v1.PushMessageResponse
+	27,  // 121: pawl.api.v1.ExecutionService.Pause:output_type -> pawl.api.v1.PauseExecutionResponse
+	29,  // 122: pawl.api.v1.ExecutionService.Resume:output_type -> pawl.api.v1.ResumeExecutionResponse
+	31,  // 123: pawl.api.v1.ExecutionService.Terminate:output_type -> pawl.api.v1.TerminateExecutionResponse
+	37,  // 124: pawl.api.v1.ExecutionService.Cancel:output_type -> pawl.api.v1.CancelExecutionResponse
+	33,  // 125: pawl.api.v1.ExecutionService.Compensate:output_type -> pawl.api.v1.CompensateExecutionResponse
+	35,  // 126: pawl.api.v1.ExecutionService.ResolveCompensations:output_type -> pawl.api.v1.ResolveCompensationsResponse
+	39,  // 127: pawl.api.v1.ExecutionService.Restart:output_type -> pawl.api.v1.RestartExecutionResponse
+	41,  // 128: pawl.api.v1.ExecutionService.Retry:output_type -> pawl.api.v1.RetryExecutionResponse
+	43,  // 129: pawl.api.v1.ExecutionService.Resolve:output_type -> pawl.api.v1.ResolveCallResponse
+	45,  // 130: pawl.api.v1.ExecutionService.Rerun:output_type -> pawl.api.v1.RerunExecutionResponse
+	47,  // 131: pawl.api.v1.ExecutionService.Skip:output_type -> pawl.api.v1.SkipExecutionResponse
+	49,  // 132: pawl.api.v1.ExecutionService.Jump:output_type -> pawl.api.v1.JumpExecutionResponse
+	51,  // 133: pawl.api.v1.ExecutionService.Upgrade:output_type -> pawl.api.v1.UpgradeExecutionResponse
+	53,  // 134: pawl.api.v1.ExecutionService.SetVariables:output_type -> pawl.api.v1.SetExecutionVariablesResponse
+	55,  // 135: pawl.api.v1.ExecutionService.ResetCallbacks:output_type -> pawl.api.v1.ResetExecutionCallbacksResponse
+	57,  // 136: pawl.api.v1.ExecutionService.Decide:output_type -> pawl.api.v1.DecideExecutionResponse
+	59,  // 137: pawl.api.v1.ExecutionService.Delete:output_type -> pawl.api.v1.DeleteExecutionResponse
+	61,  // 138: pawl.api.v1.ExecutionService.DeleteTree:output_type -> pawl.api.v1.DeleteExecutionTreeResponse
+	63,  // 139: pawl.api.v1.ExecutionService.Bulk:output_type -> pawl.api.v1.BulkExecutionsResponse
+	66,  // 140: pawl.api.v1.ExecutionService.Explain:output_type -> pawl.api.v1.ExplainExecutionResponse
+	70,  // 141: pawl.api.v1.ExecutionService.Inspect:output_type -> pawl.api.v1.InspectExecutionResponse
+	78,  // 142: pawl.api.v1.ExecutionService.Session:output_type -> pawl.api.v1.SessionResponse
+	110, // [110:143] is the sub-list for method output_type
+	77,  // [77:110] is the sub-list for method input_type
+	77,  // [77:77] is the sub-list for extension type_name
+	77,  // [77:77] is the sub-list for extension extendee
+	0,   // [0:77] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_execution_proto_init() }
@@ -7692,8 +8104,8 @@ func file_pawl_api_v1_execution_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pawl_api_v1_execution_proto_rawDesc), len(file_pawl_api_v1_execution_proto_rawDesc)),
-			NumEnums:      3,
-			NumMessages:   82,
+			NumEnums:      4,
+			NumMessages:   85,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

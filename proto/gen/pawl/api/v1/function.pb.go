@@ -134,6 +134,8 @@ const (
 	FunctionRules_FUNCTION_RULES_V0_3 FunctionRules = 1
 	// A return waits for the open children, and a call that equals a dropped call is its retry.
 	FunctionRules_FUNCTION_RULES_V0_4 FunctionRules = 2
+	// The function is forward-only: errors wait, and no operation deletes or repeats a call.
+	FunctionRules_FUNCTION_RULES_V0_6 FunctionRules = 3
 )
 
 // Enum value maps for FunctionRules.
@@ -142,11 +144,13 @@ var (
 		0: "FUNCTION_RULES_UNSPECIFIED",
 		1: "FUNCTION_RULES_V0_3",
 		2: "FUNCTION_RULES_V0_4",
+		3: "FUNCTION_RULES_V0_6",
 	}
 	FunctionRules_value = map[string]int32{
 		"FUNCTION_RULES_UNSPECIFIED": 0,
 		"FUNCTION_RULES_V0_3":        1,
 		"FUNCTION_RULES_V0_4":        2,
+		"FUNCTION_RULES_V0_6":        3,
 	}
 )
 
@@ -245,7 +249,7 @@ func (x Declaration_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Declaration_State.Descriptor instead.
 func (Declaration_State) EnumDescriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{8, 0}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{9, 0}
 }
 
 type StepDefaults_Backoff int32
@@ -297,7 +301,7 @@ func (x StepDefaults_Backoff) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StepDefaults_Backoff.Descriptor instead.
 func (StepDefaults_Backoff) EnumDescriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{10, 0}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{11, 0}
 }
 
 // KeyConflict is the behavior when an execution already has the call's key.
@@ -350,7 +354,7 @@ func (x NewCall_KeyConflict) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use NewCall_KeyConflict.Descriptor instead.
 func (NewCall_KeyConflict) EnumDescriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{19, 0}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{20, 0}
 }
 
 type RecordedCall_Outcome int32
@@ -413,7 +417,7 @@ func (x RecordedCall_Outcome) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RecordedCall_Outcome.Descriptor instead.
 func (RecordedCall_Outcome) EnumDescriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{20, 0}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{21, 0}
 }
 
 type CallNote_Kind int32
@@ -486,7 +490,7 @@ func (x CallNote_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CallNote_Kind.Descriptor instead.
 func (CallNote_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{24, 0}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{25, 0}
 }
 
 // Compensations says what happens to the registered compensations.
@@ -540,7 +544,7 @@ func (x ContinueFunction_Compensations) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ContinueFunction_Compensations.Descriptor instead.
 func (ContinueFunction_Compensations) EnumDescriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{30, 0}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{31, 0}
 }
 
 type RegisterFunctionRequest struct {
@@ -563,7 +567,11 @@ type RegisterFunctionRequest struct {
 	// registration of a version applies.
 	Strict bool `protobuf:"varint,15,opt,name=strict,proto3" json:"strict,omitempty"`
 	// The domain of the worker. If it is set, declarations from outside that domain do not change.
-	Domain        string `protobuf:"bytes,60,opt,name=domain,proto3" json:"domain,omitempty"`
+	Domain string `protobuf:"bytes,60,opt,name=domain,proto3" json:"domain,omitempty"`
+	// New executions follow the rules V0_6. It requires strict, and the feature "forward_only".
+	ForwardOnly bool `protobuf:"varint,75,opt,name=forward_only,json=forwardOnly,proto3" json:"forward_only,omitempty"`
+	// The settings that a forward-only function declares. If it is unset, the settings do not change.
+	Settings      *FunctionSettings `protobuf:"bytes,76,opt,name=settings,proto3" json:"settings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -661,6 +669,93 @@ func (x *RegisterFunctionRequest) GetDomain() string {
 	return ""
 }
 
+func (x *RegisterFunctionRequest) GetForwardOnly() bool {
+	if x != nil {
+		return x.ForwardOnly
+	}
+	return false
+}
+
+func (x *RegisterFunctionRequest) GetSettings() *FunctionSettings {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+// FunctionSettings holds the settings that a function declares in code.
+type FunctionSettings struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// An execution that is still open after this time stops and compensates. 0 means no limit.
+	TimeLimitSeconds int64 `protobuf:"varint,1,opt,name=time_limit_seconds,json=timeLimitSeconds,proto3" json:"time_limit_seconds,omitempty"`
+	// The names of the fields whose values are hidden from readers.
+	MaskedFields []string `protobuf:"bytes,2,rep,name=masked_fields,json=maskedFields,proto3" json:"masked_fields,omitempty"`
+	Description  string   `protobuf:"bytes,3,opt,name=description,proto3" json:"description,omitempty"`
+	// The JSON Schema of the execution's input as it is stored, so a wrapped value is the member "result".
+	// It omits the members that Pawl adds, such as entityKey. It is empty if the input's type is unknown.
+	InputSchema   string `protobuf:"bytes,4,opt,name=input_schema,json=inputSchema,proto3" json:"input_schema,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FunctionSettings) Reset() {
+	*x = FunctionSettings{}
+	mi := &file_pawl_api_v1_function_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FunctionSettings) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FunctionSettings) ProtoMessage() {}
+
+func (x *FunctionSettings) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_function_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FunctionSettings.ProtoReflect.Descriptor instead.
+func (*FunctionSettings) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *FunctionSettings) GetTimeLimitSeconds() int64 {
+	if x != nil {
+		return x.TimeLimitSeconds
+	}
+	return 0
+}
+
+func (x *FunctionSettings) GetMaskedFields() []string {
+	if x != nil {
+		return x.MaskedFields
+	}
+	return nil
+}
+
+func (x *FunctionSettings) GetDescription() string {
+	if x != nil {
+		return x.Description
+	}
+	return ""
+}
+
+func (x *FunctionSettings) GetInputSchema() string {
+	if x != nil {
+		return x.InputSchema
+	}
+	return ""
+}
+
 // ToolDeclaration is the default description of an MCP tool. An operator's edit overrides it.
 type ToolDeclaration struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -678,7 +773,7 @@ type ToolDeclaration struct {
 
 func (x *ToolDeclaration) Reset() {
 	*x = ToolDeclaration{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[1]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -690,7 +785,7 @@ func (x *ToolDeclaration) String() string {
 func (*ToolDeclaration) ProtoMessage() {}
 
 func (x *ToolDeclaration) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[1]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -703,7 +798,7 @@ func (x *ToolDeclaration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ToolDeclaration.ProtoReflect.Descriptor instead.
 func (*ToolDeclaration) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{1}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *ToolDeclaration) GetEnabled() bool {
@@ -749,7 +844,7 @@ type RequestDeclaration struct {
 
 func (x *RequestDeclaration) Reset() {
 	*x = RequestDeclaration{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[2]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -761,7 +856,7 @@ func (x *RequestDeclaration) String() string {
 func (*RequestDeclaration) ProtoMessage() {}
 
 func (x *RequestDeclaration) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[2]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -774,7 +869,7 @@ func (x *RequestDeclaration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestDeclaration.ProtoReflect.Descriptor instead.
 func (*RequestDeclaration) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{2}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *RequestDeclaration) GetName() string {
@@ -815,7 +910,7 @@ type RegisterFunctionResponse struct {
 
 func (x *RegisterFunctionResponse) Reset() {
 	*x = RegisterFunctionResponse{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[3]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -827,7 +922,7 @@ func (x *RegisterFunctionResponse) String() string {
 func (*RegisterFunctionResponse) ProtoMessage() {}
 
 func (x *RegisterFunctionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[3]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -840,7 +935,7 @@ func (x *RegisterFunctionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterFunctionResponse.ProtoReflect.Descriptor instead.
 func (*RegisterFunctionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{3}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *RegisterFunctionResponse) GetExisting() bool {
@@ -888,7 +983,7 @@ type TriggerList struct {
 
 func (x *TriggerList) Reset() {
 	*x = TriggerList{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[4]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -900,7 +995,7 @@ func (x *TriggerList) String() string {
 func (*TriggerList) ProtoMessage() {}
 
 func (x *TriggerList) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[4]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -913,7 +1008,7 @@ func (x *TriggerList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TriggerList.ProtoReflect.Descriptor instead.
 func (*TriggerList) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{4}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *TriggerList) GetTriggers() []*Trigger {
@@ -939,7 +1034,7 @@ type Trigger struct {
 
 func (x *Trigger) Reset() {
 	*x = Trigger{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[5]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -951,7 +1046,7 @@ func (x *Trigger) String() string {
 func (*Trigger) ProtoMessage() {}
 
 func (x *Trigger) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[5]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -964,7 +1059,7 @@ func (x *Trigger) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trigger.ProtoReflect.Descriptor instead.
 func (*Trigger) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{5}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Trigger) GetName() string {
@@ -1036,7 +1131,7 @@ type CronTrigger struct {
 
 func (x *CronTrigger) Reset() {
 	*x = CronTrigger{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1048,7 +1143,7 @@ func (x *CronTrigger) String() string {
 func (*CronTrigger) ProtoMessage() {}
 
 func (x *CronTrigger) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1061,7 +1156,7 @@ func (x *CronTrigger) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CronTrigger.ProtoReflect.Descriptor instead.
 func (*CronTrigger) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{6}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *CronTrigger) GetExpression() string {
@@ -1121,7 +1216,7 @@ type EventTrigger struct {
 
 func (x *EventTrigger) Reset() {
 	*x = EventTrigger{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1133,7 +1228,7 @@ func (x *EventTrigger) String() string {
 func (*EventTrigger) ProtoMessage() {}
 
 func (x *EventTrigger) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1146,7 +1241,7 @@ func (x *EventTrigger) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventTrigger.ProtoReflect.Descriptor instead.
 func (*EventTrigger) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{7}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *EventTrigger) GetEvent() string {
@@ -1184,7 +1279,7 @@ type Declaration struct {
 
 func (x *Declaration) Reset() {
 	*x = Declaration{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1196,7 +1291,7 @@ func (x *Declaration) String() string {
 func (*Declaration) ProtoMessage() {}
 
 func (x *Declaration) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1209,7 +1304,7 @@ func (x *Declaration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Declaration.ProtoReflect.Descriptor instead.
 func (*Declaration) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{8}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Declaration) GetName() string {
@@ -1245,7 +1340,7 @@ type RegisterStepsRequest struct {
 
 func (x *RegisterStepsRequest) Reset() {
 	*x = RegisterStepsRequest{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1257,7 +1352,7 @@ func (x *RegisterStepsRequest) String() string {
 func (*RegisterStepsRequest) ProtoMessage() {}
 
 func (x *RegisterStepsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1270,7 +1365,7 @@ func (x *RegisterStepsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterStepsRequest.ProtoReflect.Descriptor instead.
 func (*RegisterStepsRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{9}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RegisterStepsRequest) GetSteps() []*StepDefaults {
@@ -1310,7 +1405,7 @@ type StepDefaults struct {
 
 func (x *StepDefaults) Reset() {
 	*x = StepDefaults{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1322,7 +1417,7 @@ func (x *StepDefaults) String() string {
 func (*StepDefaults) ProtoMessage() {}
 
 func (x *StepDefaults) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1335,7 +1430,7 @@ func (x *StepDefaults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepDefaults.ProtoReflect.Descriptor instead.
 func (*StepDefaults) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{10}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *StepDefaults) GetName() string {
@@ -1412,7 +1507,7 @@ type RegisterStepsResponse struct {
 
 func (x *RegisterStepsResponse) Reset() {
 	*x = RegisterStepsResponse{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1424,7 +1519,7 @@ func (x *RegisterStepsResponse) String() string {
 func (*RegisterStepsResponse) ProtoMessage() {}
 
 func (x *RegisterStepsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1437,7 +1532,7 @@ func (x *RegisterStepsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterStepsResponse.ProtoReflect.Descriptor instead.
 func (*RegisterStepsResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{11}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *RegisterStepsResponse) GetDeclarations() []*Declaration {
@@ -1465,7 +1560,7 @@ type ListTriggersRequest struct {
 
 func (x *ListTriggersRequest) Reset() {
 	*x = ListTriggersRequest{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[12]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1477,7 +1572,7 @@ func (x *ListTriggersRequest) String() string {
 func (*ListTriggersRequest) ProtoMessage() {}
 
 func (x *ListTriggersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[12]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1490,7 +1585,7 @@ func (x *ListTriggersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTriggersRequest.ProtoReflect.Descriptor instead.
 func (*ListTriggersRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{12}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListTriggersRequest) GetName() string {
@@ -1517,7 +1612,7 @@ type ListTriggersResponse struct {
 
 func (x *ListTriggersResponse) Reset() {
 	*x = ListTriggersResponse{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[13]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1529,7 +1624,7 @@ func (x *ListTriggersResponse) String() string {
 func (*ListTriggersResponse) ProtoMessage() {}
 
 func (x *ListTriggersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[13]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1542,7 +1637,7 @@ func (x *ListTriggersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTriggersResponse.ProtoReflect.Descriptor instead.
 func (*ListTriggersResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{13}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListTriggersResponse) GetTriggers() []*DeclaredTrigger {
@@ -1576,7 +1671,7 @@ type DeclaredTrigger struct {
 
 func (x *DeclaredTrigger) Reset() {
 	*x = DeclaredTrigger{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[14]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1588,7 +1683,7 @@ func (x *DeclaredTrigger) String() string {
 func (*DeclaredTrigger) ProtoMessage() {}
 
 func (x *DeclaredTrigger) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[14]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1601,7 +1696,7 @@ func (x *DeclaredTrigger) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeclaredTrigger.ProtoReflect.Descriptor instead.
 func (*DeclaredTrigger) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{14}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DeclaredTrigger) GetName() string {
@@ -1647,7 +1742,7 @@ type ListFeaturesRequest struct {
 
 func (x *ListFeaturesRequest) Reset() {
 	*x = ListFeaturesRequest{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[15]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1659,7 +1754,7 @@ func (x *ListFeaturesRequest) String() string {
 func (*ListFeaturesRequest) ProtoMessage() {}
 
 func (x *ListFeaturesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[15]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1672,13 +1767,13 @@ func (x *ListFeaturesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFeaturesRequest.ProtoReflect.Descriptor instead.
 func (*ListFeaturesRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{15}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{16}
 }
 
 type ListFeaturesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Any of builds, checkpoints, compensation_selection, inline_steps, interaction, message_order, repairs,
-	// request_context, rerun_all_later, rerun_result, skipped_time, step_defaults, task_logs, tools and triggers.
+	// Any of builds, checkpoints, compensation_selection, forward_only, inline_steps, interaction, message_order,
+	// repairs, request_context, rerun_all_later, rerun_result, skipped_time, step_defaults, task_logs, tools and triggers.
 	Features      []string `protobuf:"bytes,1,rep,name=features,proto3" json:"features,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1686,7 +1781,7 @@ type ListFeaturesResponse struct {
 
 func (x *ListFeaturesResponse) Reset() {
 	*x = ListFeaturesResponse{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[16]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1698,7 +1793,7 @@ func (x *ListFeaturesResponse) String() string {
 func (*ListFeaturesResponse) ProtoMessage() {}
 
 func (x *ListFeaturesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[16]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1711,7 +1806,7 @@ func (x *ListFeaturesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFeaturesResponse.ProtoReflect.Descriptor instead.
 func (*ListFeaturesResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{16}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ListFeaturesResponse) GetFeatures() []string {
@@ -1733,7 +1828,7 @@ type ListCallsRequest struct {
 
 func (x *ListCallsRequest) Reset() {
 	*x = ListCallsRequest{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[17]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1745,7 +1840,7 @@ func (x *ListCallsRequest) String() string {
 func (*ListCallsRequest) ProtoMessage() {}
 
 func (x *ListCallsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[17]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1758,7 +1853,7 @@ func (x *ListCallsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCallsRequest.ProtoReflect.Descriptor instead.
 func (*ListCallsRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{17}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ListCallsRequest) GetExecutionId() string {
@@ -1792,7 +1887,7 @@ type ListCallsResponse struct {
 
 func (x *ListCallsResponse) Reset() {
 	*x = ListCallsResponse{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[18]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1804,7 +1899,7 @@ func (x *ListCallsResponse) String() string {
 func (*ListCallsResponse) ProtoMessage() {}
 
 func (x *ListCallsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[18]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1817,7 +1912,7 @@ func (x *ListCallsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCallsResponse.ProtoReflect.Descriptor instead.
 func (*ListCallsResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{18}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ListCallsResponse) GetJournal() *Journal {
@@ -1864,7 +1959,8 @@ type NewCall struct {
 	// The SDK delivers a cancellation through this call. The server records it as CANCELED, and never
 	// starts it.
 	Interrupted bool `protobuf:"varint,13,opt,name=interrupted,proto3" json:"interrupted,omitempty"`
-	// COMPENSATION: the reference name of a call whose compensated_by this registration replaces.
+	// COMPENSATION: the reference name of a call whose compensated_by this registration replaces. Under
+	// the rules V0_6, it may also name a step whose compensation was declared after the call.
 	Replaces string `protobuf:"bytes,14,opt,name=replaces,proto3" json:"replaces,omitempty"`
 	// CHILD, START: the idempotency key of the execution. SEND: the deduplication key of the signal.
 	// CALLBACK: the id of its handle. STEP, TASK: identifies the work among the calls with this name.
@@ -1902,14 +1998,16 @@ type NewCall struct {
 	// server parks the call before its first dispatch.
 	MayRepeat string `protobuf:"bytes,30,opt,name=may_repeat,json=mayRepeat,proto3" json:"may_repeat,omitempty"`
 	// With may_repeat: the call may have received a UUID, a signal or a result that belongs to another call.
-	MovedValue    bool `protobuf:"varint,31,opt,name=moved_value,json=movedValue,proto3" json:"moved_value,omitempty"`
+	MovedValue bool `protobuf:"varint,31,opt,name=moved_value,json=movedValue,proto3" json:"moved_value,omitempty"`
+	// For an effect under the rules V0_6: deliver every error to the code, instead of waiting for an operator.
+	RaiseErrors   bool `protobuf:"varint,75,opt,name=raise_errors,json=raiseErrors,proto3" json:"raise_errors,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NewCall) Reset() {
 	*x = NewCall{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[19]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1921,7 +2019,7 @@ func (x *NewCall) String() string {
 func (*NewCall) ProtoMessage() {}
 
 func (x *NewCall) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[19]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1934,7 +2032,7 @@ func (x *NewCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewCall.ProtoReflect.Descriptor instead.
 func (*NewCall) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{19}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *NewCall) GetRef() string {
@@ -2154,6 +2252,13 @@ func (x *NewCall) GetMovedValue() bool {
 	return false
 }
 
+func (x *NewCall) GetRaiseErrors() bool {
+	if x != nil {
+		return x.RaiseErrors
+	}
+	return false
+}
+
 // RecordedCall is the current state of a call, without its arguments.
 type RecordedCall struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2211,14 +2316,18 @@ type RecordedCall struct {
 	// From the note REORDERED. If it is not 0, it replaces entry in the order of delivery.
 	DeliverAt uint32 `protobuf:"varint,41,opt,name=deliver_at,json=deliverAt,proto3" json:"deliver_at,omitempty"`
 	// SIGNAL, REQUEST: a later wait got a lower entry, because its message was older. A drop keeps this flag.
-	Overtaken     bool `protobuf:"varint,74,opt,name=overtaken,proto3" json:"overtaken,omitempty"`
+	Overtaken bool `protobuf:"varint,74,opt,name=overtaken,proto3" json:"overtaken,omitempty"`
+	// Under the rules V0_6, for a call with an entry: the time at which it ended, in Unix milliseconds.
+	EndedMillis int64 `protobuf:"varint,75,opt,name=ended_millis,json=endedMillis,proto3" json:"ended_millis,omitempty"`
+	// AdvanceReport.clock_millis of the report whose field done has completed this call, or 0.
+	ClockMillis   int64 `protobuf:"varint,76,opt,name=clock_millis,json=clockMillis,proto3" json:"clock_millis,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RecordedCall) Reset() {
 	*x = RecordedCall{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[20]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2230,7 +2339,7 @@ func (x *RecordedCall) String() string {
 func (*RecordedCall) ProtoMessage() {}
 
 func (x *RecordedCall) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[20]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2243,7 +2352,7 @@ func (x *RecordedCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordedCall.ProtoReflect.Descriptor instead.
 func (*RecordedCall) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{20}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RecordedCall) GetId() uint32 {
@@ -2456,6 +2565,20 @@ func (x *RecordedCall) GetOvertaken() bool {
 	return false
 }
 
+func (x *RecordedCall) GetEndedMillis() int64 {
+	if x != nil {
+		return x.EndedMillis
+	}
+	return 0
+}
+
+func (x *RecordedCall) GetClockMillis() int64 {
+	if x != nil {
+		return x.ClockMillis
+	}
+	return 0
+}
+
 // Journal holds recorded calls of one execution.
 type Journal struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2471,14 +2594,17 @@ type Journal struct {
 	// The rules under which the execution started. It is set in reads, once the function has reported.
 	Rules FunctionRules `protobuf:"varint,6,opt,name=rules,proto3,enum=pawl.api.v1.FunctionRules" json:"rules,omitempty"`
 	// The execution follows the code order of messages. It is set in reads, and only serves a warning.
-	CodeOrder     bool `protobuf:"varint,7,opt,name=code_order,json=codeOrder,proto3" json:"code_order,omitempty"`
+	CodeOrder bool `protobuf:"varint,7,opt,name=code_order,json=codeOrder,proto3" json:"code_order,omitempty"`
+	// Under the rules V0_6: the time that the code sees before its first result, in Unix milliseconds. It is
+	// set in reads, once the round has a call.
+	BeganMillis   int64 `protobuf:"varint,75,opt,name=began_millis,json=beganMillis,proto3" json:"began_millis,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Journal) Reset() {
 	*x = Journal{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[21]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2490,7 +2616,7 @@ func (x *Journal) String() string {
 func (*Journal) ProtoMessage() {}
 
 func (x *Journal) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[21]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2503,7 +2629,7 @@ func (x *Journal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Journal.ProtoReflect.Descriptor instead.
 func (*Journal) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{21}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Journal) GetTaskId() string {
@@ -2555,6 +2681,13 @@ func (x *Journal) GetCodeOrder() bool {
 	return false
 }
 
+func (x *Journal) GetBeganMillis() int64 {
+	if x != nil {
+		return x.BeganMillis
+	}
+	return 0
+}
+
 // InlineCaller describes the function that has called an inline step.
 type InlineCaller struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -2572,7 +2705,7 @@ type InlineCaller struct {
 
 func (x *InlineCaller) Reset() {
 	*x = InlineCaller{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[22]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2584,7 +2717,7 @@ func (x *InlineCaller) String() string {
 func (*InlineCaller) ProtoMessage() {}
 
 func (x *InlineCaller) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[22]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2597,7 +2730,7 @@ func (x *InlineCaller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InlineCaller.ProtoReflect.Descriptor instead.
 func (*InlineCaller) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{22}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *InlineCaller) GetName() string {
@@ -2667,20 +2800,24 @@ type AdvanceReport struct {
 	// The function may have made calls that this report does not contain, because its queue was split
 	// or it is about to stall.
 	Partial bool `protobuf:"varint,13,opt,name=partial,proto3" json:"partial,omitempty"`
-	// The rules that the code selects. The execution keeps those of its first report.
+	// The rules that the code selects. The execution keeps those of its first report. A forward-only
+	// execution accepts only V0_6.
 	Rules FunctionRules `protobuf:"varint,14,opt,name=rules,proto3,enum=pawl.api.v1.FunctionRules" json:"rules,omitempty"`
 	// The function is strict.
 	Strict bool `protobuf:"varint,15,opt,name=strict,proto3" json:"strict,omitempty"`
 	// Waits whose messages are already in the inbox end in the order of the calls, and not in arrival
 	// order. The execution keeps the choice of its first report. A report without rules implies it.
-	CodeOrder     bool `protobuf:"varint,74,opt,name=code_order,json=codeOrder,proto3" json:"code_order,omitempty"`
+	CodeOrder bool `protobuf:"varint,74,opt,name=code_order,json=codeOrder,proto3" json:"code_order,omitempty"`
+	// Under the rules V0_6: the time that the code has read although the server had not provided one yet, in
+	// Unix milliseconds. It belongs to done, or else to the beginning of a round that has no call yet.
+	ClockMillis   int64 `protobuf:"varint,75,opt,name=clock_millis,json=clockMillis,proto3" json:"clock_millis,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AdvanceReport) Reset() {
 	*x = AdvanceReport{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[23]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2692,7 +2829,7 @@ func (x *AdvanceReport) String() string {
 func (*AdvanceReport) ProtoMessage() {}
 
 func (x *AdvanceReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[23]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2705,7 +2842,7 @@ func (x *AdvanceReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceReport.ProtoReflect.Descriptor instead.
 func (*AdvanceReport) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{23}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *AdvanceReport) GetKnown() uint32 {
@@ -2837,6 +2974,13 @@ func (x *AdvanceReport) GetCodeOrder() bool {
 	return false
 }
 
+func (x *AdvanceReport) GetClockMillis() int64 {
+	if x != nil {
+		return x.ClockMillis
+	}
+	return 0
+}
+
 type isAdvanceReport_Then interface {
 	isAdvanceReport_Then()
 }
@@ -2892,7 +3036,7 @@ type CallNote struct {
 
 func (x *CallNote) Reset() {
 	*x = CallNote{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[24]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2904,7 +3048,7 @@ func (x *CallNote) String() string {
 func (*CallNote) ProtoMessage() {}
 
 func (x *CallNote) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[24]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2917,7 +3061,7 @@ func (x *CallNote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallNote.ProtoReflect.Descriptor instead.
 func (*CallNote) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{24}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CallNote) GetRef() string {
@@ -2960,7 +3104,7 @@ type StepResult struct {
 
 func (x *StepResult) Reset() {
 	*x = StepResult{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[25]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2972,7 +3116,7 @@ func (x *StepResult) String() string {
 func (*StepResult) ProtoMessage() {}
 
 func (x *StepResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[25]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2985,7 +3129,7 @@ func (x *StepResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepResult.ProtoReflect.Descriptor instead.
 func (*StepResult) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{25}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *StepResult) GetTaskId() string {
@@ -3017,7 +3161,7 @@ type SuspendFunction struct {
 
 func (x *SuspendFunction) Reset() {
 	*x = SuspendFunction{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[26]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3029,7 +3173,7 @@ func (x *SuspendFunction) String() string {
 func (*SuspendFunction) ProtoMessage() {}
 
 func (x *SuspendFunction) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[26]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3042,7 +3186,7 @@ func (x *SuspendFunction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuspendFunction.ProtoReflect.Descriptor instead.
 func (*SuspendFunction) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{26}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{27}
 }
 
 type ReturnFunction struct {
@@ -3059,7 +3203,7 @@ type ReturnFunction struct {
 
 func (x *ReturnFunction) Reset() {
 	*x = ReturnFunction{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[27]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3071,7 +3215,7 @@ func (x *ReturnFunction) String() string {
 func (*ReturnFunction) ProtoMessage() {}
 
 func (x *ReturnFunction) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[27]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3084,7 +3228,7 @@ func (x *ReturnFunction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnFunction.ProtoReflect.Descriptor instead.
 func (*ReturnFunction) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{27}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ReturnFunction) GetOutput() string {
@@ -3127,7 +3271,7 @@ type FailFunction struct {
 
 func (x *FailFunction) Reset() {
 	*x = FailFunction{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[28]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3139,7 +3283,7 @@ func (x *FailFunction) String() string {
 func (*FailFunction) ProtoMessage() {}
 
 func (x *FailFunction) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[28]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3152,7 +3296,7 @@ func (x *FailFunction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailFunction.ProtoReflect.Descriptor instead.
 func (*FailFunction) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{28}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *FailFunction) GetReason() string {
@@ -3198,7 +3342,7 @@ type CancelFunction struct {
 
 func (x *CancelFunction) Reset() {
 	*x = CancelFunction{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[29]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3210,7 +3354,7 @@ func (x *CancelFunction) String() string {
 func (*CancelFunction) ProtoMessage() {}
 
 func (x *CancelFunction) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[29]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3223,7 +3367,7 @@ func (x *CancelFunction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelFunction.ProtoReflect.Descriptor instead.
 func (*CancelFunction) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{29}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{30}
 }
 
 type ContinueFunction struct {
@@ -3237,7 +3381,7 @@ type ContinueFunction struct {
 
 func (x *ContinueFunction) Reset() {
 	*x = ContinueFunction{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[30]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3249,7 +3393,7 @@ func (x *ContinueFunction) String() string {
 func (*ContinueFunction) ProtoMessage() {}
 
 func (x *ContinueFunction) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[30]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3262,7 +3406,7 @@ func (x *ContinueFunction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContinueFunction.ProtoReflect.Descriptor instead.
 func (*ContinueFunction) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{30}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ContinueFunction) GetInput() string {
@@ -3295,7 +3439,7 @@ type AdvanceResult struct {
 
 func (x *AdvanceResult) Reset() {
 	*x = AdvanceResult{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[31]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3307,7 +3451,7 @@ func (x *AdvanceResult) String() string {
 func (*AdvanceResult) ProtoMessage() {}
 
 func (x *AdvanceResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[31]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3320,7 +3464,7 @@ func (x *AdvanceResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceResult.ProtoReflect.Descriptor instead.
 func (*AdvanceResult) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{31}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *AdvanceResult) GetEntries() uint32 {
@@ -3363,7 +3507,7 @@ type CallReceipt struct {
 
 func (x *CallReceipt) Reset() {
 	*x = CallReceipt{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[32]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3375,7 +3519,7 @@ func (x *CallReceipt) String() string {
 func (*CallReceipt) ProtoMessage() {}
 
 func (x *CallReceipt) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[32]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3388,7 +3532,7 @@ func (x *CallReceipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallReceipt.ProtoReflect.Descriptor instead.
 func (*CallReceipt) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{32}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CallReceipt) GetId() uint32 {
@@ -3454,7 +3598,7 @@ type ReadReport struct {
 
 func (x *ReadReport) Reset() {
 	*x = ReadReport{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[33]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3466,7 +3610,7 @@ func (x *ReadReport) String() string {
 func (*ReadReport) ProtoMessage() {}
 
 func (x *ReadReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[33]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3479,7 +3623,7 @@ func (x *ReadReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadReport.ProtoReflect.Descriptor instead.
 func (*ReadReport) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{33}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ReadReport) GetFrom() uint32 {
@@ -3521,7 +3665,7 @@ var File_pawl_api_v1_function_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\n" +
-	"\x1apawl/api/v1/function.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pawl/api/v1/call.proto\x1a\x18pawl/api/v1/common.proto\"\xd0\x02\n" +
+	"\x1apawl/api/v1/function.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pawl/api/v1/call.proto\x1a\x18pawl/api/v1/common.proto\"\xae\x03\n" +
 	"\x17RegisterFunctionRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x05R\aversion\x12\x1a\n" +
@@ -3531,7 +3675,14 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x06entity\x18\x06 \x01(\tR\x06entity\x120\n" +
 	"\x04tool\x18\a \x01(\v2\x1c.pawl.api.v1.ToolDeclarationR\x04tool\x12\x16\n" +
 	"\x06strict\x18\x0f \x01(\bR\x06strict\x12\x16\n" +
-	"\x06domain\x18< \x01(\tR\x06domain\"\x95\x01\n" +
+	"\x06domain\x18< \x01(\tR\x06domain\x12!\n" +
+	"\fforward_only\x18K \x01(\bR\vforwardOnly\x129\n" +
+	"\bsettings\x18L \x01(\v2\x1d.pawl.api.v1.FunctionSettingsR\bsettings\"\xaa\x01\n" +
+	"\x10FunctionSettings\x12,\n" +
+	"\x12time_limit_seconds\x18\x01 \x01(\x03R\x10timeLimitSeconds\x12#\n" +
+	"\rmasked_fields\x18\x02 \x03(\tR\fmaskedFields\x12 \n" +
+	"\vdescription\x18\x03 \x01(\tR\vdescription\x12!\n" +
+	"\finput_schema\x18\x04 \x01(\tR\vinputSchema\"\x95\x01\n" +
 	"\x0fToolDeclaration\x12\x18\n" +
 	"\aenabled\x18\x01 \x01(\bR\aenabled\x12 \n" +
 	"\vdescription\x18\x02 \x01(\tR\vdescription\x12!\n" +
@@ -3635,7 +3786,7 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x04read\x18\x03 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"_\n" +
 	"\x11ListCallsResponse\x12.\n" +
 	"\ajournal\x18\x01 \x01(\v2\x14.pawl.api.v1.JournalR\ajournal\x12\x1a\n" +
-	"\bposition\x18\x02 \x01(\tR\bposition\"\xe3\a\n" +
+	"\bposition\x18\x02 \x01(\tR\bposition\"\x86\b\n" +
 	"\aNewCall\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12)\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x15.pawl.api.v1.CallKindR\x04kind\x12\x12\n" +
@@ -3670,11 +3821,12 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\n" +
 	"may_repeat\x18\x1e \x01(\tR\tmayRepeat\x12\x1f\n" +
 	"\vmoved_value\x18\x1f \x01(\bR\n" +
-	"movedValue\"6\n" +
+	"movedValue\x12!\n" +
+	"\fraise_errors\x18K \x01(\bR\vraiseErrors\"6\n" +
 	"\vKeyConflict\x12\b\n" +
 	"\x04JOIN\x10\x00\x12\b\n" +
 	"\x04FAIL\x10\x01\x12\x13\n" +
-	"\x0fFAIL_IF_RUNNING\x10\x02\"\xe4\a\n" +
+	"\x0fFAIL_IF_RUNNING\x10\x02\"\xaa\b\n" +
 	"\fRecordedCall\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x10\n" +
 	"\x03ref\x18\x02 \x01(\tR\x03ref\x12)\n" +
@@ -3707,7 +3859,9 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\aarrival\x18( \x01(\rR\aarrival\x12\x1d\n" +
 	"\n" +
 	"deliver_at\x18) \x01(\rR\tdeliverAt\x12\x1c\n" +
-	"\tovertaken\x18J \x01(\bR\tovertaken\"X\n" +
+	"\tovertaken\x18J \x01(\bR\tovertaken\x12!\n" +
+	"\fended_millis\x18K \x01(\x03R\vendedMillis\x12!\n" +
+	"\fclock_millis\x18L \x01(\x03R\vclockMillis\"X\n" +
 	"\aOutcome\x12\b\n" +
 	"\x04OPEN\x10\x00\x12\r\n" +
 	"\tCOMPLETED\x10\x01\x12\n" +
@@ -3715,7 +3869,7 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x06FAILED\x10\x02\x12\r\n" +
 	"\tTIMED_OUT\x10\x03\x12\f\n" +
 	"\bCANCELED\x10\x04\x12\v\n" +
-	"\aDROPPED\x10\x05\"\x85\x02\n" +
+	"\aDROPPED\x10\x05\"\xa8\x02\n" +
 	"\aJournal\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x18\n" +
 	"\aentries\x18\x02 \x01(\rR\aentries\x12/\n" +
@@ -3724,14 +3878,15 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x06caller\x18\x05 \x01(\v2\x19.pawl.api.v1.InlineCallerR\x06caller\x120\n" +
 	"\x05rules\x18\x06 \x01(\x0e2\x1a.pawl.api.v1.FunctionRulesR\x05rules\x12\x1d\n" +
 	"\n" +
-	"code_order\x18\a \x01(\bR\tcodeOrder\"\x89\x01\n" +
+	"code_order\x18\a \x01(\bR\tcodeOrder\x12!\n" +
+	"\fbegan_millis\x18K \x01(\x03R\vbeganMillis\"\x89\x01\n" +
 	"\fInlineCaller\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x05R\aversion\x12\x14\n" +
 	"\x05input\x18\x03 \x01(\tR\x05input\x12\x1d\n" +
 	"\n" +
 	"value_seed\x18\x04 \x01(\fR\tvalueSeed\x12\x16\n" +
-	"\x06loaded\x18\x05 \x01(\bR\x06loaded\"\xa2\x05\n" +
+	"\x06loaded\x18\x05 \x01(\bR\x06loaded\"\xc5\x05\n" +
 	"\rAdvanceReport\x12\x14\n" +
 	"\x05known\x18\x01 \x01(\rR\x05known\x12+\n" +
 	"\x04done\x18\x02 \x01(\v2\x17.pawl.api.v1.StepResultR\x04done\x12*\n" +
@@ -3752,7 +3907,8 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x05rules\x18\x0e \x01(\x0e2\x1a.pawl.api.v1.FunctionRulesR\x05rules\x12\x16\n" +
 	"\x06strict\x18\x0f \x01(\bR\x06strict\x12\x1d\n" +
 	"\n" +
-	"code_order\x18J \x01(\bR\tcodeOrderB\x06\n" +
+	"code_order\x18J \x01(\bR\tcodeOrder\x12!\n" +
+	"\fclock_millis\x18K \x01(\x03R\vclockMillisB\x06\n" +
 	"\x04then\"\x91\x02\n" +
 	"\bCallNote\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12.\n" +
@@ -3831,11 +3987,12 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x11CALL_KIND_REQUEST\x10\v\x12\x13\n" +
 	"\x0fCALL_KIND_REPLY\x10\f\x12\x16\n" +
 	"\x12CALL_KIND_CALLBACK\x10\r\x12\x12\n" +
-	"\x0eCALL_KIND_SEND\x10\x0e*a\n" +
+	"\x0eCALL_KIND_SEND\x10\x0e*z\n" +
 	"\rFunctionRules\x12\x1e\n" +
 	"\x1aFUNCTION_RULES_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13FUNCTION_RULES_V0_3\x10\x01\x12\x17\n" +
-	"\x13FUNCTION_RULES_V0_4\x10\x022\xc5\x03\n" +
+	"\x13FUNCTION_RULES_V0_4\x10\x02\x12\x17\n" +
+	"\x13FUNCTION_RULES_V0_6\x10\x032\xc5\x03\n" +
 	"\x0fFunctionService\x12\\\n" +
 	"\bRegister\x12$.pawl.api.v1.RegisterFunctionRequest\x1a%.pawl.api.v1.RegisterFunctionResponse\"\x03\x90\x02\x02\x12[\n" +
 	"\rRegisterSteps\x12!.pawl.api.v1.RegisterStepsRequest\x1a\".pawl.api.v1.RegisterStepsResponse\"\x03\x90\x02\x02\x12T\n" +
@@ -3856,7 +4013,7 @@ func file_pawl_api_v1_function_proto_rawDescGZIP() []byte {
 }
 
 var file_pawl_api_v1_function_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_pawl_api_v1_function_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
+var file_pawl_api_v1_function_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
 var file_pawl_api_v1_function_proto_goTypes = []any{
 	(CallKind)(0),                       // 0: pawl.api.v1.CallKind
 	(FunctionRules)(0),                  // 1: pawl.api.v1.FunctionRules
@@ -3867,99 +4024,101 @@ var file_pawl_api_v1_function_proto_goTypes = []any{
 	(CallNote_Kind)(0),                  // 6: pawl.api.v1.CallNote.Kind
 	(ContinueFunction_Compensations)(0), // 7: pawl.api.v1.ContinueFunction.Compensations
 	(*RegisterFunctionRequest)(nil),     // 8: pawl.api.v1.RegisterFunctionRequest
-	(*ToolDeclaration)(nil),             // 9: pawl.api.v1.ToolDeclaration
-	(*RequestDeclaration)(nil),          // 10: pawl.api.v1.RequestDeclaration
-	(*RegisterFunctionResponse)(nil),    // 11: pawl.api.v1.RegisterFunctionResponse
-	(*TriggerList)(nil),                 // 12: pawl.api.v1.TriggerList
-	(*Trigger)(nil),                     // 13: pawl.api.v1.Trigger
-	(*CronTrigger)(nil),                 // 14: pawl.api.v1.CronTrigger
-	(*EventTrigger)(nil),                // 15: pawl.api.v1.EventTrigger
-	(*Declaration)(nil),                 // 16: pawl.api.v1.Declaration
-	(*RegisterStepsRequest)(nil),        // 17: pawl.api.v1.RegisterStepsRequest
-	(*StepDefaults)(nil),                // 18: pawl.api.v1.StepDefaults
-	(*RegisterStepsResponse)(nil),       // 19: pawl.api.v1.RegisterStepsResponse
-	(*ListTriggersRequest)(nil),         // 20: pawl.api.v1.ListTriggersRequest
-	(*ListTriggersResponse)(nil),        // 21: pawl.api.v1.ListTriggersResponse
-	(*DeclaredTrigger)(nil),             // 22: pawl.api.v1.DeclaredTrigger
-	(*ListFeaturesRequest)(nil),         // 23: pawl.api.v1.ListFeaturesRequest
-	(*ListFeaturesResponse)(nil),        // 24: pawl.api.v1.ListFeaturesResponse
-	(*ListCallsRequest)(nil),            // 25: pawl.api.v1.ListCallsRequest
-	(*ListCallsResponse)(nil),           // 26: pawl.api.v1.ListCallsResponse
-	(*NewCall)(nil),                     // 27: pawl.api.v1.NewCall
-	(*RecordedCall)(nil),                // 28: pawl.api.v1.RecordedCall
-	(*Journal)(nil),                     // 29: pawl.api.v1.Journal
-	(*InlineCaller)(nil),                // 30: pawl.api.v1.InlineCaller
-	(*AdvanceReport)(nil),               // 31: pawl.api.v1.AdvanceReport
-	(*CallNote)(nil),                    // 32: pawl.api.v1.CallNote
-	(*StepResult)(nil),                  // 33: pawl.api.v1.StepResult
-	(*SuspendFunction)(nil),             // 34: pawl.api.v1.SuspendFunction
-	(*ReturnFunction)(nil),              // 35: pawl.api.v1.ReturnFunction
-	(*FailFunction)(nil),                // 36: pawl.api.v1.FailFunction
-	(*CancelFunction)(nil),              // 37: pawl.api.v1.CancelFunction
-	(*ContinueFunction)(nil),            // 38: pawl.api.v1.ContinueFunction
-	(*AdvanceResult)(nil),               // 39: pawl.api.v1.AdvanceResult
-	(*CallReceipt)(nil),                 // 40: pawl.api.v1.CallReceipt
-	(*ReadReport)(nil),                  // 41: pawl.api.v1.ReadReport
-	(*Read)(nil),                        // 42: pawl.api.v1.Read
-	(*timestamppb.Timestamp)(nil),       // 43: google.protobuf.Timestamp
-	(*BranchLevel)(nil),                 // 44: pawl.api.v1.BranchLevel
+	(*FunctionSettings)(nil),            // 9: pawl.api.v1.FunctionSettings
+	(*ToolDeclaration)(nil),             // 10: pawl.api.v1.ToolDeclaration
+	(*RequestDeclaration)(nil),          // 11: pawl.api.v1.RequestDeclaration
+	(*RegisterFunctionResponse)(nil),    // 12: pawl.api.v1.RegisterFunctionResponse
+	(*TriggerList)(nil),                 // 13: pawl.api.v1.TriggerList
+	(*Trigger)(nil),                     // 14: pawl.api.v1.Trigger
+	(*CronTrigger)(nil),                 // 15: pawl.api.v1.CronTrigger
+	(*EventTrigger)(nil),                // 16: pawl.api.v1.EventTrigger
+	(*Declaration)(nil),                 // 17: pawl.api.v1.Declaration
+	(*RegisterStepsRequest)(nil),        // 18: pawl.api.v1.RegisterStepsRequest
+	(*StepDefaults)(nil),                // 19: pawl.api.v1.StepDefaults
+	(*RegisterStepsResponse)(nil),       // 20: pawl.api.v1.RegisterStepsResponse
+	(*ListTriggersRequest)(nil),         // 21: pawl.api.v1.ListTriggersRequest
+	(*ListTriggersResponse)(nil),        // 22: pawl.api.v1.ListTriggersResponse
+	(*DeclaredTrigger)(nil),             // 23: pawl.api.v1.DeclaredTrigger
+	(*ListFeaturesRequest)(nil),         // 24: pawl.api.v1.ListFeaturesRequest
+	(*ListFeaturesResponse)(nil),        // 25: pawl.api.v1.ListFeaturesResponse
+	(*ListCallsRequest)(nil),            // 26: pawl.api.v1.ListCallsRequest
+	(*ListCallsResponse)(nil),           // 27: pawl.api.v1.ListCallsResponse
+	(*NewCall)(nil),                     // 28: pawl.api.v1.NewCall
+	(*RecordedCall)(nil),                // 29: pawl.api.v1.RecordedCall
+	(*Journal)(nil),                     // 30: pawl.api.v1.Journal
+	(*InlineCaller)(nil),                // 31: pawl.api.v1.InlineCaller
+	(*AdvanceReport)(nil),               // 32: pawl.api.v1.AdvanceReport
+	(*CallNote)(nil),                    // 33: pawl.api.v1.CallNote
+	(*StepResult)(nil),                  // 34: pawl.api.v1.StepResult
+	(*SuspendFunction)(nil),             // 35: pawl.api.v1.SuspendFunction
+	(*ReturnFunction)(nil),              // 36: pawl.api.v1.ReturnFunction
+	(*FailFunction)(nil),                // 37: pawl.api.v1.FailFunction
+	(*CancelFunction)(nil),              // 38: pawl.api.v1.CancelFunction
+	(*ContinueFunction)(nil),            // 39: pawl.api.v1.ContinueFunction
+	(*AdvanceResult)(nil),               // 40: pawl.api.v1.AdvanceResult
+	(*CallReceipt)(nil),                 // 41: pawl.api.v1.CallReceipt
+	(*ReadReport)(nil),                  // 42: pawl.api.v1.ReadReport
+	(*Read)(nil),                        // 43: pawl.api.v1.Read
+	(*timestamppb.Timestamp)(nil),       // 44: google.protobuf.Timestamp
+	(*BranchLevel)(nil),                 // 45: pawl.api.v1.BranchLevel
 }
 var file_pawl_api_v1_function_proto_depIdxs = []int32{
-	12, // 0: pawl.api.v1.RegisterFunctionRequest.triggers:type_name -> pawl.api.v1.TriggerList
-	10, // 1: pawl.api.v1.RegisterFunctionRequest.requests:type_name -> pawl.api.v1.RequestDeclaration
-	9,  // 2: pawl.api.v1.RegisterFunctionRequest.tool:type_name -> pawl.api.v1.ToolDeclaration
-	9,  // 3: pawl.api.v1.RequestDeclaration.tool:type_name -> pawl.api.v1.ToolDeclaration
-	16, // 4: pawl.api.v1.RegisterFunctionResponse.triggers:type_name -> pawl.api.v1.Declaration
-	16, // 5: pawl.api.v1.RegisterFunctionResponse.settings:type_name -> pawl.api.v1.Declaration
-	13, // 6: pawl.api.v1.TriggerList.triggers:type_name -> pawl.api.v1.Trigger
-	14, // 7: pawl.api.v1.Trigger.cron:type_name -> pawl.api.v1.CronTrigger
-	15, // 8: pawl.api.v1.Trigger.event:type_name -> pawl.api.v1.EventTrigger
-	2,  // 9: pawl.api.v1.Declaration.state:type_name -> pawl.api.v1.Declaration.State
-	18, // 10: pawl.api.v1.RegisterStepsRequest.steps:type_name -> pawl.api.v1.StepDefaults
-	3,  // 11: pawl.api.v1.StepDefaults.backoff:type_name -> pawl.api.v1.StepDefaults.Backoff
-	16, // 12: pawl.api.v1.RegisterStepsResponse.declarations:type_name -> pawl.api.v1.Declaration
-	42, // 13: pawl.api.v1.ListTriggersRequest.read:type_name -> pawl.api.v1.Read
-	22, // 14: pawl.api.v1.ListTriggersResponse.triggers:type_name -> pawl.api.v1.DeclaredTrigger
-	2,  // 15: pawl.api.v1.DeclaredTrigger.state:type_name -> pawl.api.v1.Declaration.State
-	42, // 16: pawl.api.v1.ListCallsRequest.read:type_name -> pawl.api.v1.Read
-	29, // 17: pawl.api.v1.ListCallsResponse.journal:type_name -> pawl.api.v1.Journal
-	0,  // 18: pawl.api.v1.NewCall.kind:type_name -> pawl.api.v1.CallKind
-	43, // 19: pawl.api.v1.NewCall.until:type_name -> google.protobuf.Timestamp
-	44, // 20: pawl.api.v1.NewCall.branch:type_name -> pawl.api.v1.BranchLevel
-	4,  // 21: pawl.api.v1.NewCall.conflict:type_name -> pawl.api.v1.NewCall.KeyConflict
-	0,  // 22: pawl.api.v1.RecordedCall.kind:type_name -> pawl.api.v1.CallKind
-	5,  // 23: pawl.api.v1.RecordedCall.outcome:type_name -> pawl.api.v1.RecordedCall.Outcome
-	44, // 24: pawl.api.v1.RecordedCall.branch:type_name -> pawl.api.v1.BranchLevel
-	28, // 25: pawl.api.v1.Journal.calls:type_name -> pawl.api.v1.RecordedCall
-	30, // 26: pawl.api.v1.Journal.caller:type_name -> pawl.api.v1.InlineCaller
-	1,  // 27: pawl.api.v1.Journal.rules:type_name -> pawl.api.v1.FunctionRules
-	33, // 28: pawl.api.v1.AdvanceReport.done:type_name -> pawl.api.v1.StepResult
-	27, // 29: pawl.api.v1.AdvanceReport.calls:type_name -> pawl.api.v1.NewCall
-	34, // 30: pawl.api.v1.AdvanceReport.suspend:type_name -> pawl.api.v1.SuspendFunction
-	35, // 31: pawl.api.v1.AdvanceReport.return:type_name -> pawl.api.v1.ReturnFunction
-	36, // 32: pawl.api.v1.AdvanceReport.fail:type_name -> pawl.api.v1.FailFunction
-	37, // 33: pawl.api.v1.AdvanceReport.canceled:type_name -> pawl.api.v1.CancelFunction
-	38, // 34: pawl.api.v1.AdvanceReport.continue:type_name -> pawl.api.v1.ContinueFunction
-	32, // 35: pawl.api.v1.AdvanceReport.notes:type_name -> pawl.api.v1.CallNote
-	1,  // 36: pawl.api.v1.AdvanceReport.rules:type_name -> pawl.api.v1.FunctionRules
-	6,  // 37: pawl.api.v1.CallNote.kind:type_name -> pawl.api.v1.CallNote.Kind
-	7,  // 38: pawl.api.v1.ContinueFunction.compensations:type_name -> pawl.api.v1.ContinueFunction.Compensations
-	40, // 39: pawl.api.v1.AdvanceResult.calls:type_name -> pawl.api.v1.CallReceipt
-	8,  // 40: pawl.api.v1.FunctionService.Register:input_type -> pawl.api.v1.RegisterFunctionRequest
-	17, // 41: pawl.api.v1.FunctionService.RegisterSteps:input_type -> pawl.api.v1.RegisterStepsRequest
-	20, // 42: pawl.api.v1.FunctionService.Triggers:input_type -> pawl.api.v1.ListTriggersRequest
-	23, // 43: pawl.api.v1.FunctionService.Features:input_type -> pawl.api.v1.ListFeaturesRequest
-	25, // 44: pawl.api.v1.FunctionService.Calls:input_type -> pawl.api.v1.ListCallsRequest
-	11, // 45: pawl.api.v1.FunctionService.Register:output_type -> pawl.api.v1.RegisterFunctionResponse
-	19, // 46: pawl.api.v1.FunctionService.RegisterSteps:output_type -> pawl.api.v1.RegisterStepsResponse
-	21, // 47: pawl.api.v1.FunctionService.Triggers:output_type -> pawl.api.v1.ListTriggersResponse
-	24, // 48: pawl.api.v1.FunctionService.Features:output_type -> pawl.api.v1.ListFeaturesResponse
-	26, // 49: pawl.api.v1.FunctionService.Calls:output_type -> pawl.api.v1.ListCallsResponse
-	45, // [45:50] is the sub-list for method output_type
-	40, // [40:45] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	13, // 0: pawl.api.v1.RegisterFunctionRequest.triggers:type_name -> pawl.api.v1.TriggerList
+	11, // 1: pawl.api.v1.RegisterFunctionRequest.requests:type_name -> pawl.api.v1.RequestDeclaration
+	10, // 2: pawl.api.v1.RegisterFunctionRequest.tool:type_name -> pawl.api.v1.ToolDeclaration
+	9,  // 3: pawl.api.v1.RegisterFunctionRequest.settings:type_name -> pawl.api.v1.FunctionSettings
+	10, // 4: pawl.api.v1.RequestDeclaration.tool:type_name -> pawl.api.v1.ToolDeclaration
+	17, // 5: pawl.api.v1.RegisterFunctionResponse.triggers:type_name -> pawl.api.v1.Declaration
+	17, // 6: pawl.api.v1.RegisterFunctionResponse.settings:type_name -> pawl.api.v1.Declaration
+	14, // 7: pawl.api.v1.TriggerList.triggers:type_name -> pawl.api.v1.Trigger
+	15, // 8: pawl.api.v1.Trigger.cron:type_name -> pawl.api.v1.CronTrigger
+	16, // 9: pawl.api.v1.Trigger.event:type_name -> pawl.api.v1.EventTrigger
+	2,  // 10: pawl.api.v1.Declaration.state:type_name -> pawl.api.v1.Declaration.State
+	19, // 11: pawl.api.v1.RegisterStepsRequest.steps:type_name -> pawl.api.v1.StepDefaults
+	3,  // 12: pawl.api.v1.StepDefaults.backoff:type_name -> pawl.api.v1.StepDefaults.Backoff
+	17, // 13: pawl.api.v1.RegisterStepsResponse.declarations:type_name -> pawl.api.v1.Declaration
+	43, // 14: pawl.api.v1.ListTriggersRequest.read:type_name -> pawl.api.v1.Read
+	23, // 15: pawl.api.v1.ListTriggersResponse.triggers:type_name -> pawl.api.v1.DeclaredTrigger
+	2,  // 16: pawl.api.v1.DeclaredTrigger.state:type_name -> pawl.api.v1.Declaration.State
+	43, // 17: pawl.api.v1.ListCallsRequest.read:type_name -> pawl.api.v1.Read
+	30, // 18: pawl.api.v1.ListCallsResponse.journal:type_name -> pawl.api.v1.Journal
+	0,  // 19: pawl.api.v1.NewCall.kind:type_name -> pawl.api.v1.CallKind
+	44, // 20: pawl.api.v1.NewCall.until:type_name -> google.protobuf.Timestamp
+	45, // 21: pawl.api.v1.NewCall.branch:type_name -> pawl.api.v1.BranchLevel
+	4,  // 22: pawl.api.v1.NewCall.conflict:type_name -> pawl.api.v1.NewCall.KeyConflict
+	0,  // 23: pawl.api.v1.RecordedCall.kind:type_name -> pawl.api.v1.CallKind
+	5,  // 24: pawl.api.v1.RecordedCall.outcome:type_name -> pawl.api.v1.RecordedCall.Outcome
+	45, // 25: pawl.api.v1.RecordedCall.branch:type_name -> pawl.api.v1.BranchLevel
+	29, // 26: pawl.api.v1.Journal.calls:type_name -> pawl.api.v1.RecordedCall
+	31, // 27: pawl.api.v1.Journal.caller:type_name -> pawl.api.v1.InlineCaller
+	1,  // 28: pawl.api.v1.Journal.rules:type_name -> pawl.api.v1.FunctionRules
+	34, // 29: pawl.api.v1.AdvanceReport.done:type_name -> pawl.api.v1.StepResult
+	28, // 30: pawl.api.v1.AdvanceReport.calls:type_name -> pawl.api.v1.NewCall
+	35, // 31: pawl.api.v1.AdvanceReport.suspend:type_name -> pawl.api.v1.SuspendFunction
+	36, // 32: pawl.api.v1.AdvanceReport.return:type_name -> pawl.api.v1.ReturnFunction
+	37, // 33: pawl.api.v1.AdvanceReport.fail:type_name -> pawl.api.v1.FailFunction
+	38, // 34: pawl.api.v1.AdvanceReport.canceled:type_name -> pawl.api.v1.CancelFunction
+	39, // 35: pawl.api.v1.AdvanceReport.continue:type_name -> pawl.api.v1.ContinueFunction
+	33, // 36: pawl.api.v1.AdvanceReport.notes:type_name -> pawl.api.v1.CallNote
+	1,  // 37: pawl.api.v1.AdvanceReport.rules:type_name -> pawl.api.v1.FunctionRules
+	6,  // 38: pawl.api.v1.CallNote.kind:type_name -> pawl.api.v1.CallNote.Kind
+	7,  // 39: pawl.api.v1.ContinueFunction.compensations:type_name -> pawl.api.v1.ContinueFunction.Compensations
+	41, // 40: pawl.api.v1.AdvanceResult.calls:type_name -> pawl.api.v1.CallReceipt
+	8,  // 41: pawl.api.v1.FunctionService.Register:input_type -> pawl.api.v1.RegisterFunctionRequest
+	18, // 42: pawl.api.v1.FunctionService.RegisterSteps:input_type -> pawl.api.v1.RegisterStepsRequest
+	21, // 43: pawl.api.v1.FunctionService.Triggers:input_type -> pawl.api.v1.ListTriggersRequest
+	24, // 44: pawl.api.v1.FunctionService.Features:input_type -> pawl.api.v1.ListFeaturesRequest
+	26, // 45: pawl.api.v1.FunctionService.Calls:input_type -> pawl.api.v1.ListCallsRequest
+	12, // 46: pawl.api.v1.FunctionService.Register:output_type -> pawl.api.v1.RegisterFunctionResponse
+	20, // 47: pawl.api.v1.FunctionService.RegisterSteps:output_type -> pawl.api.v1.RegisterStepsResponse
+	22, // 48: pawl.api.v1.FunctionService.Triggers:output_type -> pawl.api.v1.ListTriggersResponse
+	25, // 49: pawl.api.v1.FunctionService.Features:output_type -> pawl.api.v1.ListFeaturesResponse
+	27, // 50: pawl.api.v1.FunctionService.Calls:output_type -> pawl.api.v1.ListCallsResponse
+	46, // [46:51] is the sub-list for method output_type
+	41, // [41:46] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_function_proto_init() }
@@ -3969,12 +4128,12 @@ func file_pawl_api_v1_function_proto_init() {
 	}
 	file_pawl_api_v1_call_proto_init()
 	file_pawl_api_v1_common_proto_init()
-	file_pawl_api_v1_function_proto_msgTypes[5].OneofWrappers = []any{
+	file_pawl_api_v1_function_proto_msgTypes[6].OneofWrappers = []any{
 		(*Trigger_Cron)(nil),
 		(*Trigger_Event)(nil),
 	}
-	file_pawl_api_v1_function_proto_msgTypes[10].OneofWrappers = []any{}
-	file_pawl_api_v1_function_proto_msgTypes[23].OneofWrappers = []any{
+	file_pawl_api_v1_function_proto_msgTypes[11].OneofWrappers = []any{}
+	file_pawl_api_v1_function_proto_msgTypes[24].OneofWrappers = []any{
 		(*AdvanceReport_Suspend)(nil),
 		(*AdvanceReport_Return)(nil),
 		(*AdvanceReport_Fail)(nil),
@@ -3987,7 +4146,7 @@ func file_pawl_api_v1_function_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pawl_api_v1_function_proto_rawDesc), len(file_pawl_api_v1_function_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   34,
+			NumMessages:   35,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

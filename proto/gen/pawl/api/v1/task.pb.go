@@ -617,7 +617,9 @@ type LeasedTask struct {
 	// entity's state as a JSON object.
 	EntityState string `protobuf:"bytes,25,opt,name=entity_state,json=entityState,proto3" json:"entity_state,omitempty"`
 	// Set for an inline step. Its input does not have the arguments, so only its closure may run it.
-	Inline        bool `protobuf:"varint,26,opt,name=inline,proto3" json:"inline,omitempty"`
+	Inline bool `protobuf:"varint,26,opt,name=inline,proto3" json:"inline,omitempty"`
+	// For the task of a function: the rules of the execution. If it is unset, the first report selects them.
+	Rules         FunctionRules `protobuf:"varint,75,opt,name=rules,proto3,enum=pawl.api.v1.FunctionRules" json:"rules,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -832,6 +834,13 @@ func (x *LeasedTask) GetInline() bool {
 		return x.Inline
 	}
 	return false
+}
+
+func (x *LeasedTask) GetRules() FunctionRules {
+	if x != nil {
+		return x.Rules
+	}
+	return FunctionRules_FUNCTION_RULES_UNSPECIFIED
 }
 
 type IssueCallbackRequest struct {
@@ -2648,7 +2657,7 @@ var File_pawl_api_v1_task_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\n" +
-	"\x16pawl/api/v1/task.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pawl/api/v1/call.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/stream.proto\"\xa4\f\n" +
+	"\x16pawl/api/v1/task.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pawl/api/v1/call.proto\x1a\x18pawl/api/v1/common.proto\x1a\x1apawl/api/v1/function.proto\x1a\x18pawl/api/v1/stream.proto\"\xa4\f\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12!\n" +
 	"\fexecution_id\x18\x02 \x01(\tR\vexecutionId\x12\x16\n" +
@@ -2713,7 +2722,7 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\x06FAILED\x10\x06\x12\x1e\n" +
 	"\x1aFAILED_WITH_TERMINAL_ERROR\x10\a\x12\r\n" +
 	"\tTIMED_OUT\x10\b\x12\f\n" +
-	"\bCANCELED\x10\t\"\xf8\a\n" +
+	"\bCANCELED\x10\t\"\xaa\b\n" +
 	"\n" +
 	"LeasedTask\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12!\n" +
@@ -2749,7 +2758,8 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"checkpoint\x12>\n" +
 	"\acontext\x18\x18 \x03(\v2$.pawl.api.v1.LeasedTask.ContextEntryR\acontext\x12!\n" +
 	"\fentity_state\x18\x19 \x01(\tR\ventityState\x12\x16\n" +
-	"\x06inline\x18\x1a \x01(\bR\x06inline\x1aB\n" +
+	"\x06inline\x18\x1a \x01(\bR\x06inline\x120\n" +
+	"\x05rules\x18K \x01(\x0e2\x1a.pawl.api.v1.FunctionRulesR\x05rules\x1aB\n" +
 	"\x14RuntimeMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
@@ -2970,9 +2980,10 @@ var file_pawl_api_v1_task_proto_goTypes = []any{
 	nil,                              // 31: pawl.api.v1.LeasedTask.ContextEntry
 	(*timestamppb.Timestamp)(nil),    // 32: google.protobuf.Timestamp
 	(*BranchLevel)(nil),              // 33: pawl.api.v1.BranchLevel
-	(*Read)(nil),                     // 34: pawl.api.v1.Read
-	(*AppendChunksRequest)(nil),      // 35: pawl.api.v1.AppendChunksRequest
-	(*AppendChunksResponse)(nil),     // 36: pawl.api.v1.AppendChunksResponse
+	(FunctionRules)(0),               // 34: pawl.api.v1.FunctionRules
+	(*Read)(nil),                     // 35: pawl.api.v1.Read
+	(*AppendChunksRequest)(nil),      // 36: pawl.api.v1.AppendChunksRequest
+	(*AppendChunksResponse)(nil),     // 37: pawl.api.v1.AppendChunksResponse
 }
 var file_pawl_api_v1_task_proto_depIdxs = []int32{
 	0,  // 0: pawl.api.v1.Task.status:type_name -> pawl.api.v1.Task.Status
@@ -2986,49 +2997,50 @@ var file_pawl_api_v1_task_proto_depIdxs = []int32{
 	32, // 8: pawl.api.v1.LeasedTask.scheduled:type_name -> google.protobuf.Timestamp
 	30, // 9: pawl.api.v1.LeasedTask.runtime_metadata:type_name -> pawl.api.v1.LeasedTask.RuntimeMetadataEntry
 	31, // 10: pawl.api.v1.LeasedTask.context:type_name -> pawl.api.v1.LeasedTask.ContextEntry
-	34, // 11: pawl.api.v1.GetTaskRequest.read:type_name -> pawl.api.v1.Read
-	2,  // 12: pawl.api.v1.GetTaskResponse.task:type_name -> pawl.api.v1.Task
-	34, // 13: pawl.api.v1.TaskLogsRequest.read:type_name -> pawl.api.v1.Read
-	10, // 14: pawl.api.v1.TaskLogsResponse.lines:type_name -> pawl.api.v1.LogLine
-	32, // 15: pawl.api.v1.LogLine.time:type_name -> google.protobuf.Timestamp
-	34, // 16: pawl.api.v1.ListTasksRequest.read:type_name -> pawl.api.v1.Read
-	13, // 17: pawl.api.v1.ListTasksResponse.tasks:type_name -> pawl.api.v1.FoundTask
-	2,  // 18: pawl.api.v1.FoundTask.task:type_name -> pawl.api.v1.Task
-	0,  // 19: pawl.api.v1.UpdateTaskRequest.status:type_name -> pawl.api.v1.Task.Status
-	10, // 20: pawl.api.v1.AppendLogsRequest.lines:type_name -> pawl.api.v1.LogLine
-	3,  // 21: pawl.api.v1.PollTasksResponse.tasks:type_name -> pawl.api.v1.LeasedTask
-	1,  // 22: pawl.api.v1.ResolveParkedRequest.action:type_name -> pawl.api.v1.ResolveParkedRequest.Action
-	6,  // 23: pawl.api.v1.TaskService.Get:input_type -> pawl.api.v1.GetTaskRequest
-	11, // 24: pawl.api.v1.TaskService.List:input_type -> pawl.api.v1.ListTasksRequest
-	8,  // 25: pawl.api.v1.TaskService.Logs:input_type -> pawl.api.v1.TaskLogsRequest
-	14, // 26: pawl.api.v1.TaskService.Complete:input_type -> pawl.api.v1.CompleteTaskRequest
-	16, // 27: pawl.api.v1.TaskService.Fail:input_type -> pawl.api.v1.FailTaskRequest
-	18, // 28: pawl.api.v1.TaskService.Update:input_type -> pawl.api.v1.UpdateTaskRequest
-	20, // 29: pawl.api.v1.TaskService.Extend:input_type -> pawl.api.v1.ExtendTaskRequest
-	35, // 30: pawl.api.v1.TaskService.AppendChunks:input_type -> pawl.api.v1.AppendChunksRequest
-	22, // 31: pawl.api.v1.TaskService.Checkpoint:input_type -> pawl.api.v1.CheckpointTaskRequest
-	4,  // 32: pawl.api.v1.TaskService.IssueCallback:input_type -> pawl.api.v1.IssueCallbackRequest
-	24, // 33: pawl.api.v1.TaskService.AppendLogs:input_type -> pawl.api.v1.AppendLogsRequest
-	26, // 34: pawl.api.v1.TaskService.Poll:input_type -> pawl.api.v1.PollTasksRequest
-	28, // 35: pawl.api.v1.TaskService.ResolveParked:input_type -> pawl.api.v1.ResolveParkedRequest
-	7,  // 36: pawl.api.v1.TaskService.Get:output_type -> pawl.api.v1.GetTaskResponse
-	12, // 37: pawl.api.v1.TaskService.List:output_type -> pawl.api.v1.ListTasksResponse
-	9,  // 38: pawl.api.v1.TaskService.Logs:output_type -> pawl.api.v1.TaskLogsResponse
-	15, // 39: pawl.api.v1.TaskService.Complete:output_type -> pawl.api.v1.CompleteTaskResponse
-	17, // 40: pawl.api.v1.TaskService.Fail:output_type -> pawl.api.v1.FailTaskResponse
-	19, // 41: pawl.api.v1.TaskService.Update:output_type -> pawl.api.v1.UpdateTaskResponse
-	21, // 42: pawl.api.v1.TaskService.Extend:output_type -> pawl.api.v1.ExtendTaskResponse
-	36, // 43: pawl.api.v1.TaskService.AppendChunks:output_type -> pawl.api.v1.AppendChunksResponse
-	23, // 44: pawl.api.v1.TaskService.Checkpoint:output_type -> pawl.api.v1.CheckpointTaskResponse
-	5,  // 45: pawl.api.v1.TaskService.IssueCallback:output_type -> pawl.api.v1.IssueCallbackResponse
-	25, // 46: pawl.api.v1.TaskService.AppendLogs:output_type -> pawl.api.v1.AppendLogsResponse
-	27, // 47: pawl.api.v1.TaskService.Poll:output_type -> pawl.api.v1.PollTasksResponse
-	29, // 48: pawl.api.v1.TaskService.ResolveParked:output_type -> pawl.api.v1.ResolveParkedResponse
-	36, // [36:49] is the sub-list for method output_type
-	23, // [23:36] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	34, // 11: pawl.api.v1.LeasedTask.rules:type_name -> pawl.api.v1.FunctionRules
+	35, // 12: pawl.api.v1.GetTaskRequest.read:type_name -> pawl.api.v1.Read
+	2,  // 13: pawl.api.v1.GetTaskResponse.task:type_name -> pawl.api.v1.Task
+	35, // 14: pawl.api.v1.TaskLogsRequest.read:type_name -> pawl.api.v1.Read
+	10, // 15: pawl.api.v1.TaskLogsResponse.lines:type_name -> pawl.api.v1.LogLine
+	32, // 16: pawl.api.v1.LogLine.time:type_name -> google.protobuf.Timestamp
+	35, // 17: pawl.api.v1.ListTasksRequest.read:type_name -> pawl.api.v1.Read
+	13, // 18: pawl.api.v1.ListTasksResponse.tasks:type_name -> pawl.api.v1.FoundTask
+	2,  // 19: pawl.api.v1.FoundTask.task:type_name -> pawl.api.v1.Task
+	0,  // 20: pawl.api.v1.UpdateTaskRequest.status:type_name -> pawl.api.v1.Task.Status
+	10, // 21: pawl.api.v1.AppendLogsRequest.lines:type_name -> pawl.api.v1.LogLine
+	3,  // 22: pawl.api.v1.PollTasksResponse.tasks:type_name -> pawl.api.v1.LeasedTask
+	1,  // 23: pawl.api.v1.ResolveParkedRequest.action:type_name -> pawl.api.v1.ResolveParkedRequest.Action
+	6,  // 24: pawl.api.v1.TaskService.Get:input_type -> pawl.api.v1.GetTaskRequest
+	11, // 25: pawl.api.v1.TaskService.List:input_type -> pawl.api.v1.ListTasksRequest
+	8,  // 26: pawl.api.v1.TaskService.Logs:input_type -> pawl.api.v1.TaskLogsRequest
+	14, // 27: pawl.api.v1.TaskService.Complete:input_type -> pawl.api.v1.CompleteTaskRequest
+	16, // 28: pawl.api.v1.TaskService.Fail:input_type -> pawl.api.v1.FailTaskRequest
+	18, // 29: pawl.api.v1.TaskService.Update:input_type -> pawl.api.v1.UpdateTaskRequest
+	20, // 30: pawl.api.v1.TaskService.Extend:input_type -> pawl.api.v1.ExtendTaskRequest
+	36, // 31: pawl.api.v1.TaskService.AppendChunks:input_type -> pawl.api.v1.AppendChunksRequest
+	22, // 32: pawl.api.v1.TaskService.Checkpoint:input_type -> pawl.api.v1.CheckpointTaskRequest
+	4,  // 33: pawl.api.v1.TaskService.IssueCallback:input_type -> pawl.api.v1.IssueCallbackRequest
+	24, // 34: pawl.api.v1.TaskService.AppendLogs:input_type -> pawl.api.v1.AppendLogsRequest
+	26, // 35: pawl.api.v1.TaskService.Poll:input_type -> pawl.api.v1.PollTasksRequest
+	28, // 36: pawl.api.v1.TaskService.ResolveParked:input_type -> pawl.api.v1.ResolveParkedRequest
+	7,  // 37: pawl.api.v1.TaskService.Get:output_type -> pawl.api.v1.GetTaskResponse
+	12, // 38: pawl.api.v1.TaskService.List:output_type -> pawl.api.v1.ListTasksResponse
+	9,  // 39: pawl.api.v1.TaskService.Logs:output_type -> pawl.api.v1.TaskLogsResponse
+	15, // 40: pawl.api.v1.TaskService.Complete:output_type -> pawl.api.v1.CompleteTaskResponse
+	17, // 41: pawl.api.v1.TaskService.Fail:output_type -> pawl.api.v1.FailTaskResponse
+	19, // 42: pawl.api.v1.TaskService.Update:output_type -> pawl.api.v1.UpdateTaskResponse
+	21, // 43: pawl.api.v1.TaskService.Extend:output_type -> pawl.api.v1.ExtendTaskResponse
+	37, // 44: pawl.api.v1.TaskService.AppendChunks:output_type -> pawl.api.v1.AppendChunksResponse
+	23, // 45: pawl.api.v1.TaskService.Checkpoint:output_type -> pawl.api.v1.CheckpointTaskResponse
+	5,  // 46: pawl.api.v1.TaskService.IssueCallback:output_type -> pawl.api.v1.IssueCallbackResponse
+	25, // 47: pawl.api.v1.TaskService.AppendLogs:output_type -> pawl.api.v1.AppendLogsResponse
+	27, // 48: pawl.api.v1.TaskService.Poll:output_type -> pawl.api.v1.PollTasksResponse
+	29, // 49: pawl.api.v1.TaskService.ResolveParked:output_type -> pawl.api.v1.ResolveParkedResponse
+	37, // [37:50] is the sub-list for method output_type
+	24, // [24:37] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_task_proto_init() }
@@ -3038,6 +3050,7 @@ func file_pawl_api_v1_task_proto_init() {
 	}
 	file_pawl_api_v1_call_proto_init()
 	file_pawl_api_v1_common_proto_init()
+	file_pawl_api_v1_function_proto_init()
 	file_pawl_api_v1_stream_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

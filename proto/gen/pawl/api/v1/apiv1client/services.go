@@ -266,7 +266,13 @@ type ExecutionServiceClient interface {
 	// Retry schedules a new attempt for each failed or canceled step of a finished execution. In a
 	// function, an attempt may be held until the code reaches its call. Errors: conflict if it is
 	// running, nothing_to_retry, busy.
+	//
+	// A forward-only execution must be open instead. Retry then continues its stalled work and that of its
+	// descendants, with the same idempotency keys.
 	Retry(ctx context.Context, req *v1.RetryExecutionRequest) (*v1.RetryExecutionResponse, error)
+	// Resolve applies an operator's decision to one call of a forward-only execution. Errors: not_found,
+	// conflict if a worker is running the call, or if the action does not apply to it.
+	Resolve(ctx context.Context, req *v1.ResolveCallRequest) (*v1.ResolveCallResponse, error)
 	// Rerun runs a finished execution again from one of its tasks, or from a task of one of its
 	// sub-workflows. Later tasks are discarded, except a function's calls that are independent of it.
 	// Without a task, it starts at the first step. Errors: conflict if it is running, busy.

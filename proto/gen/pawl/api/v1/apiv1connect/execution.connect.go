@@ -78,6 +78,9 @@ const (
 	ExecutionServiceRestartProcedure = "/pawl.api.v1.ExecutionService/Restart"
 	// ExecutionServiceRetryProcedure is the fully-qualified name of the ExecutionService's Retry RPC.
 	ExecutionServiceRetryProcedure = "/pawl.api.v1.ExecutionService/Retry"
+	// ExecutionServiceResolveProcedure is the fully-qualified name of the ExecutionService's Resolve
+	// RPC.
+	ExecutionServiceResolveProcedure = "/pawl.api.v1.ExecutionService/Resolve"
 	// ExecutionServiceRerunProcedure is the fully-qualified name of the ExecutionService's Rerun RPC.
 	ExecutionServiceRerunProcedure = "/pawl.api.v1.ExecutionService/Rerun"
 	// ExecutionServiceSkipProcedure is the fully-qualified name of the ExecutionService's Skip RPC.
@@ -245,6 +248,12 @@ func NewExecutionServiceClient(httpClient connect.HTTPClient, baseURL string, op
 			connect.WithSchema(executionServiceMethods.ByName("Retry")),
 			connect.WithClientOptions(opts...),
 		),
+		resolve: connect.NewClient[v1.ResolveCallRequest, v1.ResolveCallResponse](
+			httpClient,
+			baseURL+ExecutionServiceResolveProcedure,
+			connect.WithSchema(executionServiceMethods.ByName("Resolve")),
+			connect.WithClientOptions(opts...),
+		),
 		rerun: connect.NewClient[v1.RerunExecutionRequest, v1.RerunExecutionResponse](
 			httpClient,
 			baseURL+ExecutionServiceRerunProcedure,
@@ -349,6 +358,7 @@ type executionServiceClient struct {
 	resolveCompensations *connect.Client[v1.ResolveCompensationsRequest, v1.ResolveCompensationsResponse]
 	restart              *connect.Client[v1.RestartExecutionRequest, v1.RestartExecutionResponse]
 	retry                *connect.Client[v1.RetryExecutionRequest, v1.RetryExecutionResponse]
+	resolve              *connect.Client[v1.ResolveCallRequest, v1.ResolveCallResponse]
 	rerun                *connect.Client[v1.RerunExecutionRequest, v1.RerunExecutionResponse]
 	skip                 *connect.Client[v1.SkipExecutionRequest, v1.SkipExecutionResponse]
 	jump                 *connect.Client[v1.JumpExecutionRequest, v1.JumpExecutionResponse]
@@ -517,6 +527,15 @@ func (c *executionServiceClient) Restart(ctx context.Context, req *v1.RestartExe
 // Retry calls pawl.api.v1.ExecutionService.Retry.
 func (c *executionServiceClient) Retry(ctx context.Context, req *v1.RetryExecutionRequest) (*v1.RetryExecutionResponse, error) {
 	response, err := c.retry.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// Resolve calls pawl.api.v1.ExecutionService.Resolve.
+func (c *executionServiceClient) Resolve(ctx context.Context, req *v1.ResolveCallRequest) (*v1.ResolveCallResponse, error) {
+	response, err := c.resolve.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
@@ -706,7 +725,13 @@ type ExecutionServiceHandler interface {
 	// Retry schedules a new attempt for each failed or canceled step of a finished execution. In a
 	// function, an attempt may be held until the code reaches its call. Errors: conflict if it is
 	// running, nothing_to_retry, busy.
+	//
+	// A forward-only execution must be open instead. Retry then continues its stalled work and that of its
+	// descendants, with the same idempotency keys.
 	Retry(context.Context, *v1.RetryExecutionRequest) (*v1.RetryExecutionResponse, error)
+	// Resolve applies an operator's decision to one call of a forward-only execution. Errors: not_found,
+	// conflict if a worker is running the call, or if the action does not apply to it.
+	Resolve(context.Context, *v1.ResolveCallRequest) (*v1.ResolveCallResponse, error)
 	// Rerun runs a finished execution again from one of its tasks, or from a task of one of its
 	// sub-workflows. Later tasks are discarded, except a function's calls that are independent of it.
 	// Without a task, it starts at the first step. Errors: conflict if it is running, busy.
@@ -880,6 +905,12 @@ func NewExecutionServiceHandler(svc ExecutionServiceHandler, opts ...connect.Han
 		connect.WithSchema(executionServiceMethods.ByName("Retry")),
 		connect.WithHandlerOptions(opts...),
 	)
+	executionServiceResolveHandler := connect.NewUnaryHandlerSimple(
+		ExecutionServiceResolveProcedure,
+		svc.Resolve,
+		connect.WithSchema(executionServiceMethods.ByName("Resolve")),
+		connect.WithHandlerOptions(opts...),
+	)
 	executionServiceRerunHandler := connect.NewUnaryHandlerSimple(
 		ExecutionServiceRerunProcedure,
 		svc.Rerun,
@@ -1000,6 +1031,8 @@ func NewExecutionServiceHandler(svc ExecutionServiceHandler, opts ...connect.Han
 			executionServiceRestartHandler.ServeHTTP(w, r)
 		case ExecutionServiceRetryProcedure:
 			executionServiceRetryHandler.ServeHTTP(w, r)
+		case ExecutionServiceResolveProcedure:
+			executionServiceResolveHandler.ServeHTTP(w, r)
 		case ExecutionServiceRerunProcedure:
 			executionServiceRerunHandler.ServeHTTP(w, r)
 		case ExecutionServiceSkipProcedure:
@@ -1109,6 +1142,10 @@ func (UnimplementedExecutionServiceHandler) Restart(context.Context, *v1.Restart
 
 func (UnimplementedExecutionServiceHandler) Retry(context.Context, *v1.RetryExecutionRequest) (*v1.RetryExecutionResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.ExecutionService.Retry is not implemented"))
+}
+
+func (UnimplementedExecutionServiceHandler) Resolve(context.Context, *v1.ResolveCallRequest) (*v1.ResolveCallResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.ExecutionService.Resolve is not implemented"))
 }
 
 func (UnimplementedExecutionServiceHandler) Rerun(context.Context, *v1.RerunExecutionRequest) (*v1.RerunExecutionResponse, error) {

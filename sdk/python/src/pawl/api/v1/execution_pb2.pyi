@@ -13,7 +13,7 @@ from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Map
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class Execution(_message.Message):
-    __slots__ = ("id", "definition", "version", "status", "reason", "created", "updated", "ended", "input", "output", "variables", "correlation", "priority", "key", "created_by", "parent_task_id", "failed_refs", "failed_task_id", "task_count", "unread_message_count", "failure_workflow_id", "failed_execution_id", "failure_workflow_error", "started_by", "function", "canceling", "superseded_by", "policy", "policy_key", "compensating", "compensated", "trace_id", "trace_url", "stalled", "stall_reason", "failed_compensations", "changed_arguments", "context", "stall_error", "delayed_until", "entity", "entity_key", "request_function", "request_target_id", "parked_calls", "unknown_outcomes", "assumed_retries", "different_inputs", "remaining_effects", "undelivered_calls", "uncertain_calls", "build", "earlier_round_compensations")
+    __slots__ = ("id", "definition", "version", "status", "reason", "created", "updated", "ended", "input", "output", "variables", "correlation", "priority", "key", "created_by", "parent_task_id", "failed_refs", "failed_task_id", "task_count", "unread_message_count", "failure_workflow_id", "failed_execution_id", "failure_workflow_error", "started_by", "function", "canceling", "superseded_by", "policy", "policy_key", "compensating", "compensated", "trace_id", "trace_url", "stalled", "stall_reason", "failed_compensations", "changed_arguments", "context", "stall_error", "delayed_until", "entity", "entity_key", "request_function", "request_target_id", "parked_calls", "unknown_outcomes", "assumed_retries", "different_inputs", "remaining_effects", "undelivered_calls", "uncertain_calls", "build", "earlier_round_compensations", "forward_only", "stalled_at")
     class Status(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         STATUS_UNSPECIFIED: _ClassVar[Execution.Status]
@@ -90,6 +90,8 @@ class Execution(_message.Message):
     UNCERTAIN_CALLS_FIELD_NUMBER: _ClassVar[int]
     BUILD_FIELD_NUMBER: _ClassVar[int]
     EARLIER_ROUND_COMPENSATIONS_FIELD_NUMBER: _ClassVar[int]
+    FORWARD_ONLY_FIELD_NUMBER: _ClassVar[int]
+    STALLED_AT_FIELD_NUMBER: _ClassVar[int]
     id: str
     definition: str
     version: int
@@ -143,7 +145,9 @@ class Execution(_message.Message):
     uncertain_calls: _containers.RepeatedCompositeFieldContainer[_call_pb2.UncertainCall]
     build: str
     earlier_round_compensations: int
-    def __init__(self, id: _Optional[str] = ..., definition: _Optional[str] = ..., version: _Optional[int] = ..., status: _Optional[_Union[Execution.Status, str]] = ..., reason: _Optional[str] = ..., created: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., updated: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., ended: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., input: _Optional[str] = ..., output: _Optional[str] = ..., variables: _Optional[str] = ..., correlation: _Optional[str] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., created_by: _Optional[str] = ..., parent_task_id: _Optional[str] = ..., failed_refs: _Optional[_Iterable[str]] = ..., failed_task_id: _Optional[str] = ..., task_count: _Optional[int] = ..., unread_message_count: _Optional[int] = ..., failure_workflow_id: _Optional[str] = ..., failed_execution_id: _Optional[str] = ..., failure_workflow_error: _Optional[str] = ..., started_by: _Optional[str] = ..., function: bool = ..., canceling: bool = ..., superseded_by: _Optional[str] = ..., policy: _Optional[str] = ..., policy_key: _Optional[str] = ..., compensating: bool = ..., compensated: bool = ..., trace_id: _Optional[str] = ..., trace_url: _Optional[str] = ..., stalled: bool = ..., stall_reason: _Optional[str] = ..., failed_compensations: _Optional[int] = ..., changed_arguments: _Optional[_Iterable[str]] = ..., context: _Optional[_Mapping[str, str]] = ..., stall_error: _Optional[str] = ..., delayed_until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., entity: _Optional[str] = ..., entity_key: _Optional[str] = ..., request_function: _Optional[str] = ..., request_target_id: _Optional[str] = ..., parked_calls: _Optional[int] = ..., unknown_outcomes: _Optional[int] = ..., assumed_retries: _Optional[int] = ..., different_inputs: _Optional[int] = ..., remaining_effects: _Optional[int] = ..., undelivered_calls: _Optional[int] = ..., uncertain_calls: _Optional[_Iterable[_Union[_call_pb2.UncertainCall, _Mapping]]] = ..., build: _Optional[str] = ..., earlier_round_compensations: _Optional[int] = ...) -> None: ...
+    forward_only: bool
+    stalled_at: str
+    def __init__(self, id: _Optional[str] = ..., definition: _Optional[str] = ..., version: _Optional[int] = ..., status: _Optional[_Union[Execution.Status, str]] = ..., reason: _Optional[str] = ..., created: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., updated: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., ended: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., input: _Optional[str] = ..., output: _Optional[str] = ..., variables: _Optional[str] = ..., correlation: _Optional[str] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., created_by: _Optional[str] = ..., parent_task_id: _Optional[str] = ..., failed_refs: _Optional[_Iterable[str]] = ..., failed_task_id: _Optional[str] = ..., task_count: _Optional[int] = ..., unread_message_count: _Optional[int] = ..., failure_workflow_id: _Optional[str] = ..., failed_execution_id: _Optional[str] = ..., failure_workflow_error: _Optional[str] = ..., started_by: _Optional[str] = ..., function: bool = ..., canceling: bool = ..., superseded_by: _Optional[str] = ..., policy: _Optional[str] = ..., policy_key: _Optional[str] = ..., compensating: bool = ..., compensated: bool = ..., trace_id: _Optional[str] = ..., trace_url: _Optional[str] = ..., stalled: bool = ..., stall_reason: _Optional[str] = ..., failed_compensations: _Optional[int] = ..., changed_arguments: _Optional[_Iterable[str]] = ..., context: _Optional[_Mapping[str, str]] = ..., stall_error: _Optional[str] = ..., delayed_until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., entity: _Optional[str] = ..., entity_key: _Optional[str] = ..., request_function: _Optional[str] = ..., request_target_id: _Optional[str] = ..., parked_calls: _Optional[int] = ..., unknown_outcomes: _Optional[int] = ..., assumed_retries: _Optional[int] = ..., different_inputs: _Optional[int] = ..., remaining_effects: _Optional[int] = ..., undelivered_calls: _Optional[int] = ..., uncertain_calls: _Optional[_Iterable[_Union[_call_pb2.UncertainCall, _Mapping]]] = ..., build: _Optional[str] = ..., earlier_round_compensations: _Optional[int] = ..., forward_only: bool = ..., stalled_at: _Optional[str] = ...) -> None: ...
 
 class UnreadMessage(_message.Message):
     __slots__ = ("id", "received", "body", "name", "request_execution_id")
@@ -705,14 +709,58 @@ class RetryExecutionRequest(_message.Message):
     def __init__(self, execution_id: _Optional[str] = ..., resume_subworkflows: bool = ..., request_id: _Optional[str] = ..., reason: _Optional[str] = ..., dry_run: bool = ..., confirm: _Optional[str] = ..., require_confirmation: bool = ..., calls: _Optional[_Iterable[str]] = ..., steps: _Optional[_Iterable[str]] = ..., build: _Optional[str] = ...) -> None: ...
 
 class RetryExecutionResponse(_message.Message):
-    __slots__ = ("position", "warning", "plan")
+    __slots__ = ("position", "warning", "plan", "skipped")
     POSITION_FIELD_NUMBER: _ClassVar[int]
     WARNING_FIELD_NUMBER: _ClassVar[int]
     PLAN_FIELD_NUMBER: _ClassVar[int]
+    SKIPPED_FIELD_NUMBER: _ClassVar[int]
     position: str
     warning: str
     plan: _repair_pb2.RepairPlan
-    def __init__(self, position: _Optional[str] = ..., warning: _Optional[str] = ..., plan: _Optional[_Union[_repair_pb2.RepairPlan, _Mapping]] = ...) -> None: ...
+    skipped: _containers.RepeatedCompositeFieldContainer[WaitReason]
+    def __init__(self, position: _Optional[str] = ..., warning: _Optional[str] = ..., plan: _Optional[_Union[_repair_pb2.RepairPlan, _Mapping]] = ..., skipped: _Optional[_Iterable[_Union[WaitReason, _Mapping]]] = ...) -> None: ...
+
+class ResolveCallRequest(_message.Message):
+    __slots__ = ("execution_id", "call", "action", "result", "error", "reason", "request_id", "dry_run")
+    class Action(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+        __slots__ = ()
+        ACTION_UNSPECIFIED: _ClassVar[ResolveCallRequest.Action]
+        RESULT: _ClassVar[ResolveCallRequest.Action]
+        ERROR: _ClassVar[ResolveCallRequest.Action]
+        AGAIN: _ClassVar[ResolveCallRequest.Action]
+        HAPPENED: _ClassVar[ResolveCallRequest.Action]
+        NOT_HAPPENED: _ClassVar[ResolveCallRequest.Action]
+        NEW_WORK: _ClassVar[ResolveCallRequest.Action]
+    ACTION_UNSPECIFIED: ResolveCallRequest.Action
+    RESULT: ResolveCallRequest.Action
+    ERROR: ResolveCallRequest.Action
+    AGAIN: ResolveCallRequest.Action
+    HAPPENED: ResolveCallRequest.Action
+    NOT_HAPPENED: ResolveCallRequest.Action
+    NEW_WORK: ResolveCallRequest.Action
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    CALL_FIELD_NUMBER: _ClassVar[int]
+    ACTION_FIELD_NUMBER: _ClassVar[int]
+    RESULT_FIELD_NUMBER: _ClassVar[int]
+    ERROR_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    DRY_RUN_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    call: str
+    action: ResolveCallRequest.Action
+    result: str
+    error: str
+    reason: str
+    request_id: str
+    dry_run: bool
+    def __init__(self, execution_id: _Optional[str] = ..., call: _Optional[str] = ..., action: _Optional[_Union[ResolveCallRequest.Action, str]] = ..., result: _Optional[str] = ..., error: _Optional[str] = ..., reason: _Optional[str] = ..., request_id: _Optional[str] = ..., dry_run: bool = ...) -> None: ...
+
+class ResolveCallResponse(_message.Message):
+    __slots__ = ("position",)
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    position: str
+    def __init__(self, position: _Optional[str] = ...) -> None: ...
 
 class RerunExecutionRequest(_message.Message):
     __slots__ = ("execution_id", "task_id", "task_input", "workflow_input", "correlation", "request_id", "reason", "dry_run", "result", "confirm", "require_confirmation", "discard_messages", "all_later", "build")
@@ -1062,7 +1110,7 @@ class ExplainExecutionResponse(_message.Message):
     def __init__(self, status: _Optional[_Union[Execution.Status, str]] = ..., reasons: _Optional[_Iterable[_Union[WaitReason, _Mapping]]] = ..., position: _Optional[str] = ..., more: bool = ...) -> None: ...
 
 class WaitReason(_message.Message):
-    __slots__ = ("task_id", "ref", "kind", "text", "depth", "until", "count", "queue", "task_type", "of", "names", "policy", "key")
+    __slots__ = ("task_id", "ref", "kind", "text", "depth", "until", "count", "queue", "task_type", "of", "names", "policy", "key", "remedy")
     TASK_ID_FIELD_NUMBER: _ClassVar[int]
     REF_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
@@ -1076,6 +1124,7 @@ class WaitReason(_message.Message):
     NAMES_FIELD_NUMBER: _ClassVar[int]
     POLICY_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
+    REMEDY_FIELD_NUMBER: _ClassVar[int]
     task_id: str
     ref: str
     kind: str
@@ -1089,7 +1138,28 @@ class WaitReason(_message.Message):
     names: _containers.RepeatedScalarFieldContainer[str]
     policy: str
     key: str
-    def __init__(self, task_id: _Optional[str] = ..., ref: _Optional[str] = ..., kind: _Optional[str] = ..., text: _Optional[str] = ..., depth: _Optional[int] = ..., until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., count: _Optional[int] = ..., queue: _Optional[str] = ..., task_type: _Optional[str] = ..., of: _Optional[_Iterable[str]] = ..., names: _Optional[_Iterable[str]] = ..., policy: _Optional[str] = ..., key: _Optional[str] = ...) -> None: ...
+    remedy: Remedy
+    def __init__(self, task_id: _Optional[str] = ..., ref: _Optional[str] = ..., kind: _Optional[str] = ..., text: _Optional[str] = ..., depth: _Optional[int] = ..., until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., count: _Optional[int] = ..., queue: _Optional[str] = ..., task_type: _Optional[str] = ..., of: _Optional[_Iterable[str]] = ..., names: _Optional[_Iterable[str]] = ..., policy: _Optional[str] = ..., key: _Optional[str] = ..., remedy: _Optional[_Union[Remedy, _Mapping]] = ...) -> None: ...
+
+class Remedy(_message.Message):
+    __slots__ = ("execution_id", "definition", "call", "name", "retry", "actions", "idempotency_key", "error")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    DEFINITION_FIELD_NUMBER: _ClassVar[int]
+    CALL_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    RETRY_FIELD_NUMBER: _ClassVar[int]
+    ACTIONS_FIELD_NUMBER: _ClassVar[int]
+    IDEMPOTENCY_KEY_FIELD_NUMBER: _ClassVar[int]
+    ERROR_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    definition: str
+    call: str
+    name: str
+    retry: bool
+    actions: _containers.RepeatedScalarFieldContainer[ResolveCallRequest.Action]
+    idempotency_key: str
+    error: str
+    def __init__(self, execution_id: _Optional[str] = ..., definition: _Optional[str] = ..., call: _Optional[str] = ..., name: _Optional[str] = ..., retry: bool = ..., actions: _Optional[_Iterable[_Union[ResolveCallRequest.Action, str]]] = ..., idempotency_key: _Optional[str] = ..., error: _Optional[str] = ...) -> None: ...
 
 class InspectExecutionRequest(_message.Message):
     __slots__ = ("execution_id", "read")

@@ -32,6 +32,7 @@ class FunctionRules(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     FUNCTION_RULES_UNSPECIFIED: _ClassVar[FunctionRules]
     FUNCTION_RULES_V0_3: _ClassVar[FunctionRules]
     FUNCTION_RULES_V0_4: _ClassVar[FunctionRules]
+    FUNCTION_RULES_V0_6: _ClassVar[FunctionRules]
 CALL_KIND_UNSPECIFIED: CallKind
 CALL_KIND_STEP: CallKind
 CALL_KIND_TASK: CallKind
@@ -50,9 +51,10 @@ CALL_KIND_SEND: CallKind
 FUNCTION_RULES_UNSPECIFIED: FunctionRules
 FUNCTION_RULES_V0_3: FunctionRules
 FUNCTION_RULES_V0_4: FunctionRules
+FUNCTION_RULES_V0_6: FunctionRules
 
 class RegisterFunctionRequest(_message.Message):
-    __slots__ = ("name", "version", "protocol", "triggers", "requests", "entity", "tool", "strict", "domain")
+    __slots__ = ("name", "version", "protocol", "triggers", "requests", "entity", "tool", "strict", "domain", "forward_only", "settings")
     NAME_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     PROTOCOL_FIELD_NUMBER: _ClassVar[int]
@@ -62,6 +64,8 @@ class RegisterFunctionRequest(_message.Message):
     TOOL_FIELD_NUMBER: _ClassVar[int]
     STRICT_FIELD_NUMBER: _ClassVar[int]
     DOMAIN_FIELD_NUMBER: _ClassVar[int]
+    FORWARD_ONLY_FIELD_NUMBER: _ClassVar[int]
+    SETTINGS_FIELD_NUMBER: _ClassVar[int]
     name: str
     version: int
     protocol: int
@@ -71,7 +75,21 @@ class RegisterFunctionRequest(_message.Message):
     tool: ToolDeclaration
     strict: bool
     domain: str
-    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., protocol: _Optional[int] = ..., triggers: _Optional[_Union[TriggerList, _Mapping]] = ..., requests: _Optional[_Iterable[_Union[RequestDeclaration, _Mapping]]] = ..., entity: _Optional[str] = ..., tool: _Optional[_Union[ToolDeclaration, _Mapping]] = ..., strict: bool = ..., domain: _Optional[str] = ...) -> None: ...
+    forward_only: bool
+    settings: FunctionSettings
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., protocol: _Optional[int] = ..., triggers: _Optional[_Union[TriggerList, _Mapping]] = ..., requests: _Optional[_Iterable[_Union[RequestDeclaration, _Mapping]]] = ..., entity: _Optional[str] = ..., tool: _Optional[_Union[ToolDeclaration, _Mapping]] = ..., strict: bool = ..., domain: _Optional[str] = ..., forward_only: bool = ..., settings: _Optional[_Union[FunctionSettings, _Mapping]] = ...) -> None: ...
+
+class FunctionSettings(_message.Message):
+    __slots__ = ("time_limit_seconds", "masked_fields", "description", "input_schema")
+    TIME_LIMIT_SECONDS_FIELD_NUMBER: _ClassVar[int]
+    MASKED_FIELDS_FIELD_NUMBER: _ClassVar[int]
+    DESCRIPTION_FIELD_NUMBER: _ClassVar[int]
+    INPUT_SCHEMA_FIELD_NUMBER: _ClassVar[int]
+    time_limit_seconds: int
+    masked_fields: _containers.RepeatedScalarFieldContainer[str]
+    description: str
+    input_schema: str
+    def __init__(self, time_limit_seconds: _Optional[int] = ..., masked_fields: _Optional[_Iterable[str]] = ..., description: _Optional[str] = ..., input_schema: _Optional[str] = ...) -> None: ...
 
 class ToolDeclaration(_message.Message):
     __slots__ = ("enabled", "description", "input_schema", "output_schema")
@@ -285,7 +303,7 @@ class ListCallsResponse(_message.Message):
     def __init__(self, journal: _Optional[_Union[Journal, _Mapping]] = ..., position: _Optional[str] = ...) -> None: ...
 
 class NewCall(_message.Message):
-    __slots__ = ("ref", "kind", "name", "digest", "input", "local", "compensation", "version", "millis", "until", "shielded", "compensated_by", "interrupted", "replaces", "key", "domain", "request", "rejects", "child", "validated", "inline", "branch", "branch_known", "joined", "seen_failure", "handler", "strict", "repeats", "conflict", "may_repeat", "moved_value")
+    __slots__ = ("ref", "kind", "name", "digest", "input", "local", "compensation", "version", "millis", "until", "shielded", "compensated_by", "interrupted", "replaces", "key", "domain", "request", "rejects", "child", "validated", "inline", "branch", "branch_known", "joined", "seen_failure", "handler", "strict", "repeats", "conflict", "may_repeat", "moved_value", "raise_errors")
     class KeyConflict(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         JOIN: _ClassVar[NewCall.KeyConflict]
@@ -325,6 +343,7 @@ class NewCall(_message.Message):
     CONFLICT_FIELD_NUMBER: _ClassVar[int]
     MAY_REPEAT_FIELD_NUMBER: _ClassVar[int]
     MOVED_VALUE_FIELD_NUMBER: _ClassVar[int]
+    RAISE_ERRORS_FIELD_NUMBER: _ClassVar[int]
     ref: str
     kind: CallKind
     name: str
@@ -356,10 +375,11 @@ class NewCall(_message.Message):
     conflict: NewCall.KeyConflict
     may_repeat: str
     moved_value: bool
-    def __init__(self, ref: _Optional[str] = ..., kind: _Optional[_Union[CallKind, str]] = ..., name: _Optional[str] = ..., digest: _Optional[int] = ..., input: _Optional[str] = ..., local: bool = ..., compensation: bool = ..., version: _Optional[int] = ..., millis: _Optional[int] = ..., until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., shielded: bool = ..., compensated_by: _Optional[str] = ..., interrupted: bool = ..., replaces: _Optional[str] = ..., key: _Optional[str] = ..., domain: _Optional[str] = ..., request: _Optional[str] = ..., rejects: bool = ..., child: bool = ..., validated: bool = ..., inline: bool = ..., branch: _Optional[_Iterable[_Union[_call_pb2.BranchLevel, _Mapping]]] = ..., branch_known: bool = ..., joined: bool = ..., seen_failure: _Optional[int] = ..., handler: bool = ..., strict: bool = ..., repeats: _Optional[str] = ..., conflict: _Optional[_Union[NewCall.KeyConflict, str]] = ..., may_repeat: _Optional[str] = ..., moved_value: bool = ...) -> None: ...
+    raise_errors: bool
+    def __init__(self, ref: _Optional[str] = ..., kind: _Optional[_Union[CallKind, str]] = ..., name: _Optional[str] = ..., digest: _Optional[int] = ..., input: _Optional[str] = ..., local: bool = ..., compensation: bool = ..., version: _Optional[int] = ..., millis: _Optional[int] = ..., until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., shielded: bool = ..., compensated_by: _Optional[str] = ..., interrupted: bool = ..., replaces: _Optional[str] = ..., key: _Optional[str] = ..., domain: _Optional[str] = ..., request: _Optional[str] = ..., rejects: bool = ..., child: bool = ..., validated: bool = ..., inline: bool = ..., branch: _Optional[_Iterable[_Union[_call_pb2.BranchLevel, _Mapping]]] = ..., branch_known: bool = ..., joined: bool = ..., seen_failure: _Optional[int] = ..., handler: bool = ..., strict: bool = ..., repeats: _Optional[str] = ..., conflict: _Optional[_Union[NewCall.KeyConflict, str]] = ..., may_repeat: _Optional[str] = ..., moved_value: bool = ..., raise_errors: bool = ...) -> None: ...
 
 class RecordedCall(_message.Message):
-    __slots__ = ("id", "ref", "kind", "name", "digest", "outcome", "entry", "output", "reason", "compensation", "compensated_by", "changed_arguments", "cleanup", "request", "unvalidated", "inline", "branch", "strict", "key", "unknown_outcome", "retried", "after_failure", "handler", "refused", "held", "undecided", "same_as", "arrival", "deliver_at", "overtaken")
+    __slots__ = ("id", "ref", "kind", "name", "digest", "outcome", "entry", "output", "reason", "compensation", "compensated_by", "changed_arguments", "cleanup", "request", "unvalidated", "inline", "branch", "strict", "key", "unknown_outcome", "retried", "after_failure", "handler", "refused", "held", "undecided", "same_as", "arrival", "deliver_at", "overtaken", "ended_millis", "clock_millis")
     class Outcome(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         OPEN: _ClassVar[RecordedCall.Outcome]
@@ -404,6 +424,8 @@ class RecordedCall(_message.Message):
     ARRIVAL_FIELD_NUMBER: _ClassVar[int]
     DELIVER_AT_FIELD_NUMBER: _ClassVar[int]
     OVERTAKEN_FIELD_NUMBER: _ClassVar[int]
+    ENDED_MILLIS_FIELD_NUMBER: _ClassVar[int]
+    CLOCK_MILLIS_FIELD_NUMBER: _ClassVar[int]
     id: int
     ref: str
     kind: CallKind
@@ -434,10 +456,12 @@ class RecordedCall(_message.Message):
     arrival: int
     deliver_at: int
     overtaken: bool
-    def __init__(self, id: _Optional[int] = ..., ref: _Optional[str] = ..., kind: _Optional[_Union[CallKind, str]] = ..., name: _Optional[str] = ..., digest: _Optional[int] = ..., outcome: _Optional[_Union[RecordedCall.Outcome, str]] = ..., entry: _Optional[int] = ..., output: _Optional[str] = ..., reason: _Optional[str] = ..., compensation: bool = ..., compensated_by: _Optional[str] = ..., changed_arguments: bool = ..., cleanup: bool = ..., request: _Optional[str] = ..., unvalidated: bool = ..., inline: bool = ..., branch: _Optional[_Iterable[_Union[_call_pb2.BranchLevel, _Mapping]]] = ..., strict: bool = ..., key: _Optional[str] = ..., unknown_outcome: bool = ..., retried: bool = ..., after_failure: bool = ..., handler: bool = ..., refused: bool = ..., held: bool = ..., undecided: bool = ..., same_as: _Optional[str] = ..., arrival: _Optional[int] = ..., deliver_at: _Optional[int] = ..., overtaken: bool = ...) -> None: ...
+    ended_millis: int
+    clock_millis: int
+    def __init__(self, id: _Optional[int] = ..., ref: _Optional[str] = ..., kind: _Optional[_Union[CallKind, str]] = ..., name: _Optional[str] = ..., digest: _Optional[int] = ..., outcome: _Optional[_Union[RecordedCall.Outcome, str]] = ..., entry: _Optional[int] = ..., output: _Optional[str] = ..., reason: _Optional[str] = ..., compensation: bool = ..., compensated_by: _Optional[str] = ..., changed_arguments: bool = ..., cleanup: bool = ..., request: _Optional[str] = ..., unvalidated: bool = ..., inline: bool = ..., branch: _Optional[_Iterable[_Union[_call_pb2.BranchLevel, _Mapping]]] = ..., strict: bool = ..., key: _Optional[str] = ..., unknown_outcome: bool = ..., retried: bool = ..., after_failure: bool = ..., handler: bool = ..., refused: bool = ..., held: bool = ..., undecided: bool = ..., same_as: _Optional[str] = ..., arrival: _Optional[int] = ..., deliver_at: _Optional[int] = ..., overtaken: bool = ..., ended_millis: _Optional[int] = ..., clock_millis: _Optional[int] = ...) -> None: ...
 
 class Journal(_message.Message):
-    __slots__ = ("task_id", "entries", "calls", "next", "caller", "rules", "code_order")
+    __slots__ = ("task_id", "entries", "calls", "next", "caller", "rules", "code_order", "began_millis")
     TASK_ID_FIELD_NUMBER: _ClassVar[int]
     ENTRIES_FIELD_NUMBER: _ClassVar[int]
     CALLS_FIELD_NUMBER: _ClassVar[int]
@@ -445,6 +469,7 @@ class Journal(_message.Message):
     CALLER_FIELD_NUMBER: _ClassVar[int]
     RULES_FIELD_NUMBER: _ClassVar[int]
     CODE_ORDER_FIELD_NUMBER: _ClassVar[int]
+    BEGAN_MILLIS_FIELD_NUMBER: _ClassVar[int]
     task_id: str
     entries: int
     calls: _containers.RepeatedCompositeFieldContainer[RecordedCall]
@@ -452,7 +477,8 @@ class Journal(_message.Message):
     caller: InlineCaller
     rules: FunctionRules
     code_order: bool
-    def __init__(self, task_id: _Optional[str] = ..., entries: _Optional[int] = ..., calls: _Optional[_Iterable[_Union[RecordedCall, _Mapping]]] = ..., next: _Optional[int] = ..., caller: _Optional[_Union[InlineCaller, _Mapping]] = ..., rules: _Optional[_Union[FunctionRules, str]] = ..., code_order: bool = ...) -> None: ...
+    began_millis: int
+    def __init__(self, task_id: _Optional[str] = ..., entries: _Optional[int] = ..., calls: _Optional[_Iterable[_Union[RecordedCall, _Mapping]]] = ..., next: _Optional[int] = ..., caller: _Optional[_Union[InlineCaller, _Mapping]] = ..., rules: _Optional[_Union[FunctionRules, str]] = ..., code_order: bool = ..., began_millis: _Optional[int] = ...) -> None: ...
 
 class InlineCaller(_message.Message):
     __slots__ = ("name", "version", "input", "value_seed", "loaded")
@@ -469,7 +495,7 @@ class InlineCaller(_message.Message):
     def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., input: _Optional[str] = ..., value_seed: _Optional[bytes] = ..., loaded: bool = ...) -> None: ...
 
 class AdvanceReport(_message.Message):
-    __slots__ = ("known", "done", "calls", "drops", "suspend", "fail", "canceled", "protocol", "interrupts", "notes", "partial", "rules", "strict", "code_order")
+    __slots__ = ("known", "done", "calls", "drops", "suspend", "fail", "canceled", "protocol", "interrupts", "notes", "partial", "rules", "strict", "code_order", "clock_millis")
     KNOWN_FIELD_NUMBER: _ClassVar[int]
     DONE_FIELD_NUMBER: _ClassVar[int]
     CALLS_FIELD_NUMBER: _ClassVar[int]
@@ -486,6 +512,7 @@ class AdvanceReport(_message.Message):
     RULES_FIELD_NUMBER: _ClassVar[int]
     STRICT_FIELD_NUMBER: _ClassVar[int]
     CODE_ORDER_FIELD_NUMBER: _ClassVar[int]
+    CLOCK_MILLIS_FIELD_NUMBER: _ClassVar[int]
     known: int
     done: StepResult
     calls: _containers.RepeatedCompositeFieldContainer[NewCall]
@@ -500,7 +527,8 @@ class AdvanceReport(_message.Message):
     rules: FunctionRules
     strict: bool
     code_order: bool
-    def __init__(self, known: _Optional[int] = ..., done: _Optional[_Union[StepResult, _Mapping]] = ..., calls: _Optional[_Iterable[_Union[NewCall, _Mapping]]] = ..., drops: _Optional[_Iterable[str]] = ..., suspend: _Optional[_Union[SuspendFunction, _Mapping]] = ..., fail: _Optional[_Union[FailFunction, _Mapping]] = ..., canceled: _Optional[_Union[CancelFunction, _Mapping]] = ..., protocol: _Optional[int] = ..., interrupts: _Optional[_Iterable[str]] = ..., notes: _Optional[_Iterable[_Union[CallNote, _Mapping]]] = ..., partial: bool = ..., rules: _Optional[_Union[FunctionRules, str]] = ..., strict: bool = ..., code_order: bool = ..., **kwargs) -> None: ...
+    clock_millis: int
+    def __init__(self, known: _Optional[int] = ..., done: _Optional[_Union[StepResult, _Mapping]] = ..., calls: _Optional[_Iterable[_Union[NewCall, _Mapping]]] = ..., drops: _Optional[_Iterable[str]] = ..., suspend: _Optional[_Union[SuspendFunction, _Mapping]] = ..., fail: _Optional[_Union[FailFunction, _Mapping]] = ..., canceled: _Optional[_Union[CancelFunction, _Mapping]] = ..., protocol: _Optional[int] = ..., interrupts: _Optional[_Iterable[str]] = ..., notes: _Optional[_Iterable[_Union[CallNote, _Mapping]]] = ..., partial: bool = ..., rules: _Optional[_Union[FunctionRules, str]] = ..., strict: bool = ..., code_order: bool = ..., clock_millis: _Optional[int] = ..., **kwargs) -> None: ...
 
 class CallNote(_message.Message):
     __slots__ = ("ref", "kind", "reason", "deliver_at")

@@ -1,0 +1,67 @@
+package command
+
+import (
+	"github.com/pawlhq/pawl/fsm/store"
+	"github.com/pawlhq/pawl/fsm/types"
+)
+
+// ResolveCall applies an operator's decision to one call of a forward-only execution.
+type ResolveCall struct {
+	Exec types.ExecID
+	// Exactly one of Ref and Serial identifies the call. A call of an earlier round has only the serial of its first attempt.
+	Ref    string
+	Serial uint32
+	Action Resolution
+	Result []byte // a JSON object, for ResolveResult
+	Error  string // for ResolveError; if it is empty, the call fails with its last error
+}
+
+func (c *ResolveCall) payloads() payloadRefs { return payloadRefs{first: &c.Result} }
+
+func (c *ResolveCall) fields(f *store.Codec) {
+	ExecIDField(f, 1, &c.Exec)
+	store.Str(f, 2, &c.Ref)
+	store.Num(f, 3, &c.Serial)
+	store.Num(f, 4, &c.Action)
+	f.Bytes(5, &c.Result)
+	store.Str(f, 6, &c.Error)
+}
+
+func (c *ResolveCall) validate() *Rejection {
+	switch {
+	case c.Action < ResolveResult || c.Action > ResolveNewWork:
+		return BadField("action", "must be RESULT, ERROR, AGAIN, HAPPENED, NOT_HAPPENED or NEW_WORK")
+	case (c.Ref == "") == (c.Serial == 0):
+		return BadField("call", "must be the reference name of a call, or the id of one of its tasks")
+	case (c.Action == ResolveResult) != (len(c.Result) > 0):
+		return BadField("result", "must be a JSON object for the action RESULT, and empty for any other action")
+	case c.Action != ResolveError && c.Error != "":
+		return BadField("error", "is allowed only for the action ERROR")
+	case len(c.Error) > MaxReason:
+		return RejectTooLarge("error", len(c.Error), MaxReason)
+	}
+	return FirstRejection(CheckName("call", c.Ref, false), checkObject("result", c.Result), checkText("error", c.Error))
+}
+
+// Resolution is an operator's decision about a call. The numbers are stored, and equal those of the API.
+type Resolution uint8
+
+// The values of Resolution.
+const (
+	ResolveResult      Resolution = 1 + iota // complete a waiting call without running it
+	ResolveError                             // fail a waiting call
+	ResolveAgain                             // run a waiting call now, with its idempotency key
+	ResolveHappened                          // a call that the code has left behind has had its effect
+	ResolveNotHappened                       // such a call has had no effect
+	ResolveNewWork                           // run a call although an equal call of an earlier round has had its effect
+)
+
+// Flag returns the flag of `pawl execution resolve` for a valid action, with the placeholder of its value.
+func (a Resolution) Flag() string {
+	return [...]string{"", "--result JSON", "--error MESSAGE", "--again", "--happened", "--not-happened", "--new-work"}[a]
+}
+
+// Operation returns the name of a valid action in interventions.
+func (a Resolution) Operation() string {
+	return [...]string{"", "resolve_result", "resolve_error", "resolve_again", "resolve_happened", "resolve_not_happened", "resolve_new_work"}[a]
+}

@@ -1,0 +1,108 @@
+package function
+
+import (
+	"strings"
+
+	"github.com/pawlhq/pawl/fsm/command"
+	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/internal/dispatch"
+	"github.com/pawlhq/pawl/fsm/internal/effects"
+	"github.com/pawlhq/pawl/fsm/internal/flow"
+	"github.com/pawlhq/pawl/fsm/internal/state"
+	"github.com/pawlhq/pawl/fsm/types"
+)
+
+// These functions decide which effects a finished forward-only execution has left. Unlike the analyses of classic
+// functions, they use only recorded facts, and count every doubt as an effect.
+
+// maxEffectScan limits the calls that one analysis reads.
+const maxEffectScan = 1 << 14
+
+// LeftNothing reports whether e has ended without success, and has certainly left no effect and no unknown outcome.
+func LeftNothing(s *state.State, e *state.Execution) bool {
+	switch {
+	case !e.Status.Terminal() || e.Status == types.Completed || e.Gone || e.Lineage().HasEarlierCalls():
+		return false
+	case e.Function == nil:
+		return s.PlanOf(e).RequestTo != "" && !e.RequestLinks().Read
+	case !e.ForwardOnly():
+		return firstCall(s, e) == nil
+	}
+	s.Spend(min(int(e.NextSeq), maxEffectScan) / effects.RowsPerUnit)
+	_, more := effectsLeftBy(s, e, 0)
+	return !more
+}
+
+// effectsLeftBy returns up to most remaining effects of the last round, oldest first, and whether there may be others.
+func effectsLeftBy(s *state.State, e *state.Execution, most int) (list []effects.Effect, more bool) {
+	left := maxEffectScan
+	undone := CompensatedKeys(s, e, &left)
+	for f := range callsOf(s, e) {
+		if left--; left < 0 {
+			return list, true
+		}
+		if outcome := effectOf(s, e, f, undone); outcome != 0 && len(list) == most {
+			return list, true
+		} else if outcome != 0 {
+			list = append(list, effects.Effect{Call: f.ID.Serial, Outcome: outcome})
+		}
+	}
+	return list, false
+}
+
+// effectOf returns 0 if a call has left nothing. undone is the result of CompensatedKeys.
+func effectOf(s *state.State, e *state.Execution, f *state.Fragment, undone map[string]bool) effects.Outcome {
+	if !f.Call.Kind.HasEffect() || f.Call.Compensation || f.Facts().Unstarted {
+		return 0
+	}
+	t, x := s.NewestAttempt(e, f), f.Call.Options().Forward
+	switch d := flow.DispatchFacts(s, e, t); {
+	case x.Verdict == command.ResolveNotHappened, len(undone) > 0 && undone[dispatch.IdempotencyKey(s, t).String()]:
+	case t.Status == types.TaskStatusCompleted, x.Verdict == command.ResolveHappened:
+		return effects.OutcomeCompleted
+	case !command.IsStepKind(f.Call.Kind):
+		if !x.ChildLeftNothing && !flow.AttemptWithChild(s, e, t).Child.IsZero() {
+			return effects.OutcomeUnknown
+		}
+	case d.Started && !d.Pure && (!flow.IsTerminalError(t, s.NodeOf(e, t.Node)) || flow.FollowsUnansweredAttempt(s, e, t)):
+		return effects.OutcomeUnknown
+	}
+	return 0
+}
+
+// maxNamedEffects limits the calls in the text of DescribeEffects.
+const maxNamedEffects = 8
+
+// DescribeEffects lists the effects of a forward-only execution that a new execution would repeat. The text starts in
+// lower case, and has no final period. The second result has the reference names of the listed calls.
+func DescribeEffects(s *state.State, e *state.Execution) (text string, refs []string) {
+	list, more := effectsLeftBy(s, e, maxNamedEffects)
+	var parts []string
+	if e.Lineage().HasEarlierCalls() {
+		parts = append(parts, "the calls of its earlier rounds")
+	}
+	for _, x := range list {
+		t, detail := s.NewestAttemptOf(e, x.Call), "completed"
+		switch c := &s.CallOf(t).Call; {
+		case x.Outcome == effects.OutcomeUnknown && c.Kind == def.CallChild:
+			detail = command.Join("see child ", flow.AttemptWithChild(s, e, t).Child.String())
+		case x.Outcome == effects.OutcomeUnknown:
+			detail = "unknown outcome"
+		}
+		parts, refs = append(parts, command.Join(command.Quote(t.Ref), " (", detail, ")")), append(refs, t.Ref)
+	}
+	if more {
+		parts = append(parts, "further calls")
+	}
+	if len(parts) == 0 {
+		return "it has left no effect, so a new execution would repeat nothing", nil
+	}
+	text = command.Join("a new execution would repeat the effects that remain: ", strings.Join(parts, ", "))
+	if RoundOf(e).HasKeyedWork {
+		text = command.Join(text, "; it would join the keyed children among them instead")
+	}
+	if RoundOf(e).Registers && e.Compensated() {
+		text = command.Join(text, "; a registered compensation may have undone some of them")
+	}
+	return text, refs
+}

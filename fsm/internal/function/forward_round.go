@@ -1,0 +1,123 @@
+package function
+
+import (
+	"slices"
+
+	"github.com/pawlhq/pawl/fsm/command"
+	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/internal/effects"
+	"github.com/pawlhq/pawl/fsm/internal/flow"
+	"github.com/pawlhq/pawl/fsm/internal/state"
+	"github.com/pawlhq/pawl/fsm/types"
+)
+
+// A new round of a forward-only function has new idempotency keys. It therefore remembers the earlier calls whose outcome
+// the code has not learned, and parks a call that would repeat one of them.
+
+// ContinueChoice returns the fate of the compensations of a function that continues with new input. Forward-only code has
+// no such option, so a classic execution that it has taken over repeats its last choice to keep them.
+func ContinueChoice(e *state.Execution, c *command.AdvanceFunction) command.OnContinue {
+	switch {
+	case e.ForwardOnly():
+		return command.DiscardCompensations
+	case c.Rules == command.Rules06 && e.Linked().KeptEarlier:
+		return command.KeepCompensations
+	}
+	return c.OnContinue
+}
+
+// closeForwardRound replaces the fields of a round that is about to end with those of the next one. The caller must be
+// allowed to change e.
+func closeForwardRound(s *state.State, e *state.Execution) *command.Rejection {
+	if !e.ForwardOnly() || e.Function.Dropped > 0 { // AwaitDroppedCalls postpones the new round.
+		return nil
+	}
+	earlier := slices.Clone(RoundOf(e).Earlier)
+	if e.UncertainCalls().UnknownOutcomes > 0 || e.Trace != nil { // A verdict is an intervention.
+		s.Spend(int(e.NextSeq) / effects.RowsPerUnit)
+		for f := range callsOf(s, e) {
+			if c, unknown := earlierCallOf(s, e, f); unknown {
+				earlier = append(earlier, c)
+			}
+			if len(earlier) <= state.MaxListedCalls {
+				continue
+			}
+			oldest := slices.IndexFunc(earlier, func(c state.EarlierCall) bool { return c.Call.Outcome == effects.OutcomeCompleted })
+			if oldest < 0 {
+				return command.Reject(command.Conflict, "cannot continue with new input after more than ", command.Itoa(state.MaxListedCalls),
+					" calls with an unknown outcome; resolve those that `pawl execution why ", e.ID.String(), "` lists")
+			}
+			earlier = slices.Delete(earlier, oldest, oldest+1)
+		}
+	}
+	e.Function.Forward = &state.ForwardRound{Called: true, Earlier: earlier}
+	return nil
+}
+
+// earlierCallOf returns the entry for a call, and whether later rounds must remember it.
+func earlierCallOf(s *state.State, e *state.Execution, f *state.Fragment) (state.EarlierCall, bool) {
+	o := f.Call.Options()
+	happened := o.Forward.Verdict == command.ResolveHappened
+	if !happened && !f.Call.IsUncertain(state.UnknownOutcome) || !isGuarded(&f.Call) || flow.SettledByOtherCall(s, e, f) {
+		return state.EarlierCall{}, false
+	}
+	t := s.NewestAttempt(e, f)
+	c := state.EarlierCall{Call: flow.UncertainCall(s, t, state.UnknownOutcome), StepKey: o.Key, Digest: f.Call.Digest}
+	if c.Call.Outcome = effects.OutcomeUnknown; happened || t.Status == types.TaskStatusCompleted {
+		c.Call.Outcome = effects.OutcomeCompleted
+	}
+	return c, true
+}
+
+// isGuarded reports whether a call could repeat the work of an earlier round. A keyed child joins that work instead.
+func isGuarded(c *state.CallInfo) bool {
+	switch o := c.Options(); {
+	case command.IsStepKind(c.Kind):
+		return !c.Compensation && (c.Strict || o.Key != "")
+	case c.Kind == def.CallChild, c.Kind == def.CallStart:
+		return !c.Compensation && c.Strict && (o.Key == "" || o.Conflict == command.ConflictFailIfRunning)
+	}
+	return false
+}
+
+// repeats reports whether c has the step key or the arguments of an earlier call. Two different keys identify different work.
+func repeats(c *state.CallInfo, earlier state.EarlierCall) bool {
+	if key := c.Options().Key; key != "" && earlier.StepKey != "" {
+		return c.Name == earlier.Call.Name && key == earlier.StepKey
+	}
+	return c.Name == earlier.Call.Name && c.Digest == earlier.Digest
+}
+
+// RepeatedCall returns a call of an earlier round that the call of t repeats. It prefers one with an unknown outcome.
+func RepeatedCall(s *state.State, e *state.Execution, t *state.Task) (call state.UncertainCall, found bool) {
+	for _, earlier := range RoundOf(e).Earlier {
+		if c := &s.CallOf(t).Call; repeats(c, earlier) && isGuarded(c) && call.Outcome != effects.OutcomeUnknown {
+			call, found = earlier.Call, true
+		}
+	}
+	return call, found
+}
+
+// parksRepeat adds the first attempt of a call as parked if it repeats a call of an earlier round, and reports whether it did.
+func parksRepeat(s *state.State, r *state.Run, t *state.Task) bool {
+	earlier, found := RepeatedCall(s, r.E, t)
+	if found {
+		t.Reason = command.Truncate(command.Join(command.Quote(t.Ref), " may repeat ", command.Quote(earlier.Ref), " of an earlier round, whose outcome the code has not learned"))
+		t = flow.AddInactive(s, r, t, s.NodeOf(r.E, t.Node), state.ParkedAttempt)
+		flow.ListParkedCall(s, r, t)
+		flow.EmitTask(s, command.TaskProgressed, t)
+	}
+	return found
+}
+
+// IsParkedRepeat reports whether parksRepeat has parked t. Any other parked attempt of a forward-only function follows a failure.
+func IsParkedRepeat(e *state.Execution, t *state.Task) bool {
+	return e.ForwardOnly() && t.IsParkedCall() && t.RetriedOf == 0
+}
+
+// dropEarlierCalls deletes the selected entries, and releases the calls that only they have parked. The caller must be
+// allowed to change e.
+func dropEarlierCalls(s *state.State, e *state.Execution, selected func(state.EarlierCall) bool) {
+	changeRound(e, func(x *state.ForwardRound) { x.Earlier = slices.DeleteFunc(slices.Clone(x.Earlier), selected) })
+	s.Scratch.Soon = append(s.Scratch.Soon, state.Item{Kind: ItemReleaseRepeats, Exec: e.ID})
+}

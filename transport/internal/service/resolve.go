@@ -1,0 +1,79 @@
+package service
+
+import (
+	"context"
+	"time"
+
+	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/access"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/transport/internal/wire"
+)
+
+// Resolve applies an operator's decision to one call of a forward-only execution.
+func (x *executions) Resolve(ctx context.Context, req *apiv1.ResolveCallRequest) (*apiv1.ResolveCallResponse, error) {
+	id, err := wire.ParseExecID("executionId", req.ExecutionId)
+	if err == nil && (req.Action <= 0 || req.Action > apiv1.ResolveCallRequest_NEW_WORK) {
+		err = wire.UnknownValue("action", req.Action.Descriptor())
+	}
+	if err != nil {
+		return nil, wire.ChangeError(err)
+	}
+	body := &fsm.ResolveCall{Exec: id, Ref: req.Call, Action: fsm.Resolution(req.Action), Result: wire.Payload(req.Result), Error: req.Error}
+	if task, err := fsm.ParseID(req.Call); err == nil && task.Exec == id {
+		body.Ref, body.Serial = "", task.Serial
+	}
+	var out fsm.Outcome
+	if req.DryRun {
+		out, err = x.node.DryRun(ctx, body)
+	} else {
+		out, err = x.node.Intervene(ctx, req, body)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &apiv1.ResolveCallResponse{Position: out.Position.String()}, nil
+}
+
+// detailWait limits the time for which a lagging follower delays the response to a command that has succeeded.
+const detailWait = time.Second
+
+// viewAfter returns the View for the optional details of a response. It reports false if the caller may not read
+// executions, or if this node has not reached the position in time.
+func (x *executions) viewAfter(ctx context.Context, position string) (fsm.View, bool) {
+	if !x.node.Gate.Allows(ctx, access.ExecutionRead, "") {
+		return fsm.View{}, false
+	}
+	ctx, cancel := context.WithTimeout(ctx, detailWait)
+	defer cancel()
+	v, err := x.node.ViewAt(ctx, "position", position)
+	return v, err == nil
+}
+
+// skippedCalls explains the calls that the warning of a forward-only retry has counted.
+func (x *executions) skippedCalls(ctx context.Context, id fsm.ExecID, r repairResponse) (list []*apiv1.WaitReason) {
+	if r.warning == "" || r.plan != nil {
+		return nil
+	}
+	if v, ok := x.viewAfter(ctx, r.position); ok {
+		for _, reason := range v.SkippedCalls(id) {
+			list = append(list, waitReason(&reason))
+		}
+	}
+	return list
+}
+
+func remedyOf(r *fsm.Reason) *apiv1.Remedy {
+	x := r.Remedy
+	if x == nil {
+		return nil
+	}
+	m := &apiv1.Remedy{
+		ExecutionId: r.Task.Exec.String(), Definition: x.Definition, Call: x.Call, Name: x.Name, Retry: x.Retry,
+		IdempotencyKey: x.Key, Error: wire.ValidText(string(x.Error)),
+	}
+	for _, action := range x.Actions {
+		m.Actions = append(m.Actions, apiv1.ResolveCallRequest_Action(action))
+	}
+	return m
+}
