@@ -24,6 +24,8 @@ import {
   FunctionRules,
   RecordedCall_Outcome as Outcome,
 } from './gen/function_pb.js'
+import { checkInput } from './input-check.js'
+import { PayloadError } from './json.js'
 import type { Ending } from './work-stream/messages.js'
 import type { Logger } from './log.js'
 import { chain, decode, encode } from './payload.js'
@@ -33,8 +35,8 @@ import { ConcurrentWaits, followsCodeOrder } from './replay/concurrent-waits.js'
 import { type CallRecord, isWait } from './replay/journal.js'
 import { type FaultKind, Machine, type MachineConfig } from './replay/machine.js'
 import { entityRef } from './replay/records.js'
-import { rulesOf, type Spec } from './spec.js'
-import { failsFunction } from './terminal-errors.js'
+import { isForwardOnly, rulesOf, type Spec } from './spec.js'
+import { failsFunction, findAggregatedBug } from './terminal-errors.js'
 import { type TraceContext, withTrace } from './tracing.js'
 import { selectInput } from './trigger-metadata.js'
 
@@ -46,6 +48,8 @@ export interface History {
   known: number
   /** The rules under which the execution started, if the server has stored them. */
   rules?: FunctionRules | undefined
+  /** See Journal.began_millis. */
+  beganMillis?: bigint | undefined
   /** The server has reported that the execution follows the code order of messages. */
   codeOrder?: boolean | undefined
   context?: RequestContext | undefined
@@ -85,17 +89,30 @@ export class Activation extends Machine {
 
   constructor(
     readonly target: Spec,
-    { executionId, input, calls, known, rules, codeOrder, valueSeed, context = {}, traceContext = {} }: History,
+    history: History,
     config: Omit<MachineConfig, 'name' | 'body' | 'dropped' | 'input' | 'strict' | 'rules'>,
     readonly logger: Logger,
   ) {
-    const { name, dropped, strict = false } = target
+    const {
+      executionId,
+      input,
+      calls,
+      known,
+      beganMillis,
+      codeOrder,
+      valueSeed,
+      context = {},
+      traceContext = {},
+    } = history
+    const { name, dropped } = target
+    const rules = rulesFor(target, history)
+    const strict = target.strict || rules === FunctionRules.V0_6
     const body = target.methodBody ?? target.body
-    super({ name, body, input, dropped, strict, rules: rules || rulesOf(target), ...config }, calls, known)
+    super({ name, body, input, dropped, strict, rules, beganMillis, ...config }, calls, known)
     this.executionId = executionId
     this.context = Object.freeze(sortKeys(context))
     this.valueSeed = valueSeed
-    if (!target.messageOrder && followsCodeOrder(calls, codeOrder, rules))
+    if (!target.messageOrder && followsCodeOrder(calls, codeOrder, history.rules))
       this.arrivals.concurrent = new ConcurrentWaits()
     const state = target.entity && calls.find(({ ref }) => ref === entityRef)?.output
     const origin = this.branches.main
@@ -109,6 +126,11 @@ export class Activation extends Machine {
     void this.spawn(() => withTrace(traceContext, main, replaying), { origin })
   }
 
+  /** Reports whether the code or the execution is forward-only. The reports then have the rules V0_6. */
+  get reportsForwardOnly(): boolean {
+    return this.forwardOnly || isForwardOnly(this.target)
+  }
+
   /** Reports whether pawl.log writes the lines of the running code. */
   get logs(): boolean {
     return !this.replaying
@@ -117,7 +139,7 @@ export class Activation extends Machine {
   /** A warning if the function selects no rules, and behaves differently in releases 0.3 and 0.4. */
   get rulesWarning(): string | undefined {
     const { name, strict, rules } = this.target
-    if (strict || rules || !this.releaseDifference) return undefined
+    if (strict || rules || this.forwardOnly || !this.releaseDifference) return undefined
     return `the function ${name} ${this.releaseDifference}; set its option strict or rules`
   }
 
@@ -141,7 +163,7 @@ export class Activation extends Machine {
   /** A warning if a strict function continues with new input while the outcome of a step is unknown. */
   get continueWarning(): string | undefined {
     const step = this.target.strict && this.outbox.ending?.case === 'continue' && this.repeatedCalls.unansweredStep()
-    if (!step) return undefined
+    if (!step || this.forwardOnly) return undefined
     return (
       `${this.target.name} continues with new input while the outcome of ${step} is unknown, ` +
       'and the next round gets new idempotency keys; repeat the step in a loop, or in a child with a key'
@@ -150,7 +172,8 @@ export class Activation extends Machine {
 
   /** Stalls the function, unless the error can be handled by rejecting a payload that has no schema. */
   override stall(reason: string, kind: FaultKind = 'bug', error?: unknown): void {
-    if (!this.stopped && kind === 'bug' && isDataError(error)) {
+    // The error may also be a bug, so a forward-only function must not fail its caller with it.
+    if (!this.stopped && !this.forwardOnly && kind === 'bug' && isDataError(error)) {
       if (this.acceptance.rollBack(reason, error) || this.rejectUncheckedInput(reason, error)) return
     }
     super.stall(reason, kind, error)
@@ -178,11 +201,7 @@ export class Activation extends Machine {
       input = chain(selected, (payload) => decodeRecorded(this, inputSource, payload, format))
       if (input instanceof Promise) input = await input
     } catch (error) {
-      // With records, the input has fitted before, so the new code is wrong.
-      const reason = `input: ${messageOf(error)}`
-      if (this.records.loaded.length > 0) return void this.stall(reason, 'mismatch')
-      const { value } = this.target.entity ? badRequest(reason) : failure(new Error(reason))
-      return { case: 'fail', value: { ...value, inputRejected: true } }
+      return this.rejectInput(error)
     }
     if (this.target.entity) {
       try {
@@ -212,13 +231,31 @@ export class Activation extends Machine {
     }
   }
 
+  /** Returns the ending for an input that does not fit its schema, or stalls if the schema may be wrong. */
+  private rejectInput(error: unknown): Ending | undefined {
+    const reason = `input: ${messageOf(error)}`
+    // With records, the input has fitted before, so the new code is wrong.
+    if (this.records.loaded.length > 0) return void this.stall(reason, 'mismatch')
+    // A schema that throws has a bug. For a mismatch, the server decides whether a forward-only execution may fail.
+    if (this.forwardOnly && !(error instanceof PayloadError)) return void this.stall(reason, 'bug', error)
+    const { value } = this.target.entity ? badRequest(reason) : failure(new Error(reason))
+    return { case: 'fail', value: { ...value, inputRejected: true } }
+  }
+
+  /** Fails a classic execution, and stalls a forward-only one. */
+  private failOrStall(error: unknown): Ending | undefined {
+    return this.forwardOnly ? void this.stall(messageOf(error), 'bug', error) : failure(error)
+  }
+
   /** Returns the ending for an error that has left the function, or stalls. */
   private conclude(error: unknown): Ending | undefined {
     const next = findCause(error, Continuation)
     const cause = findCause(error, CallError)
     const badSignal = findCause(error, BadSignal)
     if (next && this.target.entity) {
-      return failure(new Terminal('a method of an entity cannot call pawl.continueWith; detach another call instead'))
+      return this.failOrStall(
+        new Terminal('a method of an entity cannot call pawl.continueWith; detach another call instead'),
+      )
     }
     if (next) {
       try {
@@ -229,12 +266,14 @@ export class Activation extends Machine {
       }
     }
     if (cause instanceof Canceled) return canceled
-    if (cause || failsFunction(error)) {
+    const bug = this.forwardOnly && findAggregatedBug(error)
+    if (bug) return void this.stall(reasonOf(bug), 'bug', bug)
+    if (cause || failsFunction(error, this.forwardOnly)) {
       this.cause = cause
       this.skippedRecords.noteFailure(reasonOf(error), cause !== undefined)
       return failure(error)
     }
-    if (badSignal) return this.signals.reject(badSignal) ? undefined : failure(error)
+    if (badSignal) return this.signals.reject(badSignal) ? undefined : this.failOrStall(error)
     if (this.cancellation.requested && findCause(error, Dropped)) return canceled
     // The last effect may have run in a catch or finally block, and only because of this bug.
     const last = this.path.lastResult?.record
@@ -257,6 +296,7 @@ export class Activation extends Machine {
     }
     if (ending.case === 'return' && this.entityState) ending = await this.commit(this.entityState, ending.value.output)
     if (ending.case === 'continue') {
+      if (this.forwardOnly) await this.checkNextInput(ending.value.input)
       this.lostSignals.checkContinue()
       if (this.stopped) return ending
       this.signals.dropUnread()
@@ -275,13 +315,23 @@ export class Activation extends Machine {
     return ending
   }
 
+  /** Stalls if the next round would reject its input, because no deployment could correct that input later. */
+  private async checkNextInput(input: string): Promise<void> {
+    try {
+      await checkInput(this.target, input)
+    } catch (error) {
+      this.stall(`input of continueWith: ${messageOf(error)}`, 'bug', error)
+    }
+  }
+
   /** Returns the ending of a method. It runs after draining, because branches can change the state until then. */
   private async commit(state: EntityState, output: string): Promise<Ending> {
     try {
       const warn = (message: string) => scope.run(undefined, () => this.logger.warn(message))
       return { case: 'return', value: { output, ...(await state.commit(output, warn)) } }
     } catch (error) {
-      if (!(error instanceof Terminal)) this.stall(`new entity state: ${messageOf(error)}`, 'bug', error)
+      if (this.forwardOnly || !(error instanceof Terminal))
+        this.stall(`new entity state: ${messageOf(error)}`, 'bug', error)
       return failure(error) // A stalled run ignores its ending.
     }
   }
@@ -290,6 +340,13 @@ export class Activation extends Machine {
     const problem = `execution ${this.executionId} ends without waiting for ${ref}, which appears to have lost a Promise.race`
     scope.run(undefined, () => this.logger.warn(`pawl: ${problem}; await the call, or use pawl.race`))
   }
+}
+
+/** Returns the rules of an execution. One that has made calls without storing its rules is classic. */
+function rulesFor(target: Spec, { rules, calls }: History): FunctionRules {
+  if (rules) return rules
+  const isCall = ({ ref, kind }: CallRecord) => ref !== entityRef && kind !== CallKind.CANCELLATION
+  return isForwardOnly(target) && calls.some(isCall) ? FunctionRules.V0_4 : rulesOf(target)
 }
 
 /** The wire order of a map varies, but every replay must iterate in the same order. */

@@ -2,12 +2,12 @@
 import { randomUUID } from 'node:crypto'
 import { Activation } from './activation.js'
 import { context } from './context.js'
-import { Terminal } from './errors.js'
 import { PayloadError } from './json.js'
 import type { Logger } from './log.js'
 import { decode, encode } from './payload.js'
 import { currentBranch, scope } from './replay/branch.js'
 import { currentStep, requireStep, StepScope } from './step-scope.js'
+import { classicTerminal } from './terminal-errors.js'
 import type { MustBeJson } from './types.js'
 import type { Attempt } from './worker/step-run.js'
 
@@ -49,7 +49,10 @@ export function checkpoint<T>(value?: T & MustBeJson<T>): void {
     throw new PayloadError(`the checkpoint has ${size} bytes; at most ${maxCheckpointBytes} are allowed`)
   const step = currentStep('pawl.checkpoint')
   if (payload && step?.inTransaction)
-    throw new Terminal('a transactional step cannot save a checkpoint value, because a rollback would not undo it')
+    throw classicTerminal(
+      'retry',
+      'a transactional step cannot save a checkpoint value, because a rollback would not undo it',
+    )
   step?.checkpoint(payload)
 }
 

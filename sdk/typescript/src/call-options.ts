@@ -12,8 +12,18 @@ export interface Callable<In, Out> extends Declaration {
   (input: In): Future<Out>
 }
 
+/** Options for every call that has an effect. */
+export interface EffectOptions {
+  /**
+   * With `'raise'`, the call throws {@link StepFailed} when it has no attempt left, by default after five retries.
+   * Otherwise a forward-only function waits for a fix or an operator, unless the error is {@link Terminal}.
+   * A recorded call keeps its choice. Classic functions ignore the option.
+   */
+  onError?: 'raise'
+}
+
 /** Options for a call of a step or a task. */
-export interface StepCallOptions {
+export interface StepCallOptions extends EffectOptions {
   /** Only workers with this `stepDomain` or `domain` run the call, its retries and its declared compensation. */
   domain?: string
   /**
@@ -26,7 +36,7 @@ export interface StepCallOptions {
 }
 
 /** Options for a call of a function, a workflow, a method or a request. */
-export interface ChildOptions<In> {
+export interface ChildOptions<In> extends EffectOptions {
   /** An idempotency key. By default, the call joins an execution that has this key, and never cancels it. */
   key?: string
   /**
@@ -58,7 +68,9 @@ const conflicts = {
 /** Validates the options of a call, and returns a copy of the target that has them. */
 export function withOptions(target: Spec, options: StepCallOptions & ChildOptions<never>): Spec {
   const isStep = target.kind === 'step' || target.kind === 'task'
-  checkKeys(options, isStep ? ['domain', 'key', 'strict'] : ['key', 'delay', 'compensation', 'ifExists', 'strict'])
+  const specific = isStep ? ['domain', 'key'] : ['key', 'delay', 'compensation', 'ifExists']
+  checkKeys(options, [...specific, 'strict', 'onError'])
+  if (raisesErrors(target.name, options)) target = { ...target, raiseErrors: true }
   const { domain, key, delay, compensation, ifExists, strict: strictCall = target.strictCall } = options
   checkChoice(`${target.name}: strict`, options.strict, [true, false])
   checkChoice(`${target.name}: ifExists`, ifExists, Object.keys(conflicts))
@@ -80,6 +92,18 @@ export function withOptions(target: Spec, options: StepCallOptions & ChildOption
   return { ...target, key, conflict, strictCall, delayMillis: toMillis(delay ?? 0), compensation: compensation?.[spec] }
 }
 
+/** Validates the option onError, and reports whether it is set. */
+export function raisesErrors(name: string, { onError }: EffectOptions): boolean {
+  checkChoice(`${name}: onError`, onError, ['raise'])
+  return onError === 'raise'
+}
+
+/** Throws if a compensation has the option onError. */
+export function checkNoOnError({ name, raiseErrors }: Spec): void {
+  if (raiseErrors)
+    throw new TypeError(`${name} is used as a compensation, so no code can catch its error; remove onError`)
+}
+
 function checkCompensation({ name, entity, address, requestTo }: Spec, undo: Spec | undefined): void {
   const refuse = (problem: string) => new TypeError(`${name}: ${problem}; use pawl.compensate for other cases`)
   if (requestTo) throw refuse('a request cannot declare a compensation')
@@ -99,7 +123,9 @@ export function checkNotInline({ name, inline }: Spec): void {
 }
 
 /** Throws if a compensation has options that the server would not apply. */
-export function checkNoChildOptions({ kind, name, key, delayMillis, compensation }: Spec): void {
+export function checkNoChildOptions(target: Spec): void {
+  const { kind, name, key, delayMillis, compensation } = target
+  checkNoOnError(target)
   if (key || delayMillis || (compensation && kind !== 'step')) {
     throw new TypeError(`${name} is used as a compensation, so it cannot have the options key, delay or compensation`)
   }

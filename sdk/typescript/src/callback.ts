@@ -1,12 +1,12 @@
 // Callbacks: waits that an external system or a person completes with an HTTP POST.
 import { activation, convert, newWait, recordedUuid, type WaitOptions } from './calls.js'
-import { Terminal } from './errors.js'
 import { CallKind } from './gen/function_pb.js'
 import type { Schema } from './payload.js'
 import { Call, type Future } from './replay/branch.js'
 import type { CallRecord } from './replay/journal.js'
 import { Mismatch } from './replay/machine.js'
 import { requireStep } from './step-scope.js'
+import { classicTerminal } from './terminal-errors.js'
 import { checkKeys, checkSchema } from './validation.js'
 
 /** Identifies a callback within its execution. It is JSON and contains no secret, so a step can take it as input. */
@@ -65,7 +65,7 @@ export function callback<T = unknown>(options: CallbackOptions<T> = {}): Callbac
 export async function callbackUrl(handle: CallbackHandle): Promise<string> {
   const step = requireStep('pawl.callbackUrl')
   if (typeof handle?.ref !== 'string' || typeof handle.id !== 'string') {
-    throw new Terminal('pawl.callbackUrl needs the handle property of a result of pawl.callback')
+    throw classicTerminal('retry', 'pawl.callbackUrl needs the handle property of a result of pawl.callback')
   }
   return step.callbackUrl(handle)
 }

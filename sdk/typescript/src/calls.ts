@@ -6,6 +6,8 @@ import { decodeRecorded } from './defaults.js'
 import { type Duration, toMillis } from './duration.js'
 import { BadSignal, Dropped, messageOf } from './errors.js'
 import { CallKind } from './gen/function_pb.js'
+import { checkInput } from './input-check.js'
+import { systemTime } from './replay/recorded-clock.js'
 import type { NewCall } from './work-stream/messages.js'
 import { decode, digest, encode, encodeInput, encodeObject, type Format, type Schema } from './payload.js'
 import { Batch } from './replay/batch.js'
@@ -31,7 +33,8 @@ export function sleep(duration: Duration): Future<void> {
 /**
  * Waits until a time on the cluster's clock, without holding a worker.
  *
- * @param time - The end of the wait. Compute it from {@link now} or from the input, and not from `Date.now()`.
+ * @param time - The end of the wait. Compute it from {@link now} or from the input. Only a forward-only
+ * function may use `Date.now()`.
  * @throws {@link Canceled} if the execution is canceled.
  * @throws `TypeError` if the date is invalid, or outside a durable function.
  */
@@ -72,7 +75,7 @@ export function waitFor<T = unknown>(name: string, { timeout, schema }: WaitOpti
  * @throws `TypeError` outside a durable function.
  */
 export function now(): Date {
-  const clock = activation('pawl.now').config.now ?? Date.now
+  const clock = activation('pawl.now').config.now ?? systemTime
   return new Date(recorded('now', clock()))
 }
 
@@ -298,7 +301,32 @@ export function invoke<Out>(target: Spec, kind: CallKind, input: unknown, closur
   if (strict) call.strict = true
   if (delayMillis) call.millis = BigInt(delayMillis)
   if (closure) call.inline = true
-  return run.call(call, { convert: result, closure, refTag, was, strict, compensationWas: compensation?.was })
+  if (target.raiseErrors && run.reportsForwardOnly) call.raiseErrors = true
+  const slot = run.call<Out>(call, {
+    convert: result,
+    closure,
+    refTag,
+    was,
+    strict,
+    compensationWas: compensation?.was,
+  })
+  if (run.forwardOnly && startsExecution(kind) && slot instanceof Call) checkArguments(run, target, slot)
+  return slot
+}
+
+/** Stalls before a new call is sent if its target would reject the input. A recorded call may have an older schema. */
+function checkArguments(run: Activation, target: Spec, { call, record }: Call): void {
+  if (!record.unsent || call.interrupted) return
+  const stall = (error: unknown) => run.stall(`arguments of ${target.name}: ${messageOf(error)}`, 'bug', error)
+  // A replay skips the check, so the schema must not run as function code.
+  scope.run(undefined, () => {
+    try {
+      const checked = checkInput(target, call.input)
+      if (checked instanceof Promise) run.pauseUntil(checked.catch(stall))
+    } catch (error) {
+      stall(error)
+    }
+  })
 }
 
 /** Returns the id of the execution that a call has started or signaled. */

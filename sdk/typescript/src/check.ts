@@ -12,8 +12,8 @@ import { entityRef } from './replay/records.js'
 import type { CallOptions } from './rpc/connection.js'
 import { PawlError } from './rpc/error.js'
 import { requireNode } from './runtime.js'
-import { sourceProblems } from './source-scan.js'
-import { Catalog, type Declaration, queueOf } from './spec.js'
+import { aliasProblems, sourceProblems } from './source-scan.js'
+import { Catalog, type Declaration, isForwardOnly, queueOf } from './spec.js'
 
 /** An open execution that the checked code would not continue unchanged, or a problem of stored entity states. */
 export interface Finding {
@@ -24,6 +24,7 @@ export interface Finding {
   /**
    * If false, the execution would make a new call, change arguments or fail at a point that it has passed.
    * It is also false if a masked tool argument prevents the check, or if a stored field seems to be renamed.
+   * An execution that is classic under forward-only code, or the reverse, is listed with false too.
    */
   stalls: boolean
   /** Describes the difference between the code and the recorded calls. */
@@ -65,7 +66,8 @@ export async function check(options: CheckOptions = {}): Promise<Finding[]> {
   const observer = new Observer({ replays: true, warn })
   try {
     for (const target of catalog.functions) {
-      for (const problem of sourceProblems(target, false)) observer.report(target.name, problem)
+      for (const problem of [...sourceProblems(target, false), ...aliasProblems(target)])
+        observer.report(target.name, problem)
     }
     for await (const finding of checkFunctions(client, catalog, options, observer, warn)) findings.push(finding)
   } finally {
@@ -152,13 +154,31 @@ async function replay(
   const target = queues.get(queueOf({ name: definition, version }))
   if (!target) return [true, `version ${version} of the function is not declared`]
   const past = await history(client, id, options)
-  const calls = past.calls.filter(({ ref }) => ref !== entityRef)
   const code = new Activation(target, past, { declares, declaresStrict, observer }, silent)
   await new Promise((idle) => code.run(idle))
   code.unload()
   if (code.rulesWarning) warn('rules', code.rulesWarning)
   if (code.orderWarning) warn('messageOrder', code.orderWarning)
-  const { fault, matcher, outbox } = code
+  const [stalls, reason] = describeReplay(code, past, warn)
+  return [stalls, [reason, describeRules(code)].filter(Boolean).join('\n')]
+}
+
+/** Returns an empty string unless exactly one of the execution and its code is forward-only. */
+function describeRules({ forwardOnly, target }: Activation): string {
+  if (forwardOnly === isForwardOnly(target)) return ''
+  return forwardOnly
+    ? 'the execution stays forward-only although the code is classic, so a failing call without onError waits'
+    : 'the execution keeps the classic rules although the code is forward-only, so a failing step can still end it, ' +
+        'and Date returns the system time'
+}
+
+function describeReplay(
+  code: Activation,
+  past: History,
+  warn: (subject: string, message: string) => void,
+): [stalls: boolean, reason: string] {
+  const { target, executionId, fault, matcher, outbox } = code
+  const calls = past.calls.filter(({ ref }) => ref !== entityRef)
   if (target.entity && calls.length === past.calls.length) {
     // The call is delayed or queued and has no state, so the run has only decoded its input.
     if (outbox.ending?.case !== 'fail') return [false, '']
@@ -166,7 +186,7 @@ async function replay(
     if (!hasMask(past.input)) return [false, `the function fails: ${reason}`]
     warn(
       'masked input',
-      `check cannot read the masked input of ${definition} ${id}, which may cause this error: ${reason}`,
+      `check cannot read the masked input of ${target.name} ${executionId}, which may cause this error: ${reason}`,
     )
     return [false, '']
   }
@@ -181,15 +201,17 @@ async function replay(
 async function history({ api }: Client, executionId: string, options: CallOptions): Promise<History> {
   const { execution } = await api.executions.get({ executionId }, options)
   const calls: RecordedCall[] = []
-  let known, rules, codeOrder
+  let known, rules, beganMillis, codeOrder
   let from = 0
   do {
     const { journal } = await api.functions.calls({ executionId, from }, options)
     rules ||= journal?.rules
+    beganMillis ||= journal?.beganMillis
     codeOrder ||= journal?.codeOrder
     known ??= journal?.entries ?? 0
     for (const call of journal?.calls ?? []) calls.push(call)
     from = journal?.next ?? 0
   } while (from > 0)
-  return { executionId, input: execution?.input ?? '', context: execution?.context, calls, known, rules, codeOrder }
+  const { input = '', context } = execution ?? {}
+  return { executionId, input, context, calls, known, rules, beganMillis, codeOrder }
 }

@@ -1,12 +1,27 @@
-import { type Callable, checkNotInline, type ChildOptions, type StepCallOptions, withOptions } from './call-options.js'
+import {
+  type Callable,
+  checkNoOnError,
+  checkNotInline,
+  type ChildOptions,
+  type StepCallOptions,
+  withOptions,
+} from './call-options.js'
 import { invoke } from './calls.js'
 import { type Client, defaultClient, type StartOptions } from './client/client.js'
 import type { Execution } from './client/execution.js'
+import {
+  encodeSettings,
+  type FunctionSettings,
+  refuseClassicOptions,
+  refuseSettings,
+  settingNames,
+} from './function-settings.js'
 import { CallKind } from './gen/function_pb.js'
 import { decode, encode, type Schema } from './payload.js'
 import { currentBranch, type Future } from './replay/branch.js'
+import { installClock } from './replay/global-clock.js'
 import type { CallOptions } from './rpc/connection.js'
-import { type Declaration, register, ruleVersions, type Spec, spec } from './spec.js'
+import { type Declaration, isForwardOnly, register, ruleVersions, type Spec, spec } from './spec.js'
 import { callerOf } from './stack.js'
 import { encodeDefaults, type StepDefaults } from './step-defaults.js'
 import { checkNestedCall } from './step-scope.js'
@@ -23,7 +38,7 @@ export interface Startable<In, Out> extends Declaration {
    * @param input - The input, which must be JSON of at most 10 MiB.
    * @throws {@link PawlError} with the code `already_exists` if the key is in use, or `no_definition` if the target is
    * not registered.
-   * @throws {@link PayloadError} if the input cannot be encoded.
+   * @throws {@link PayloadError} if the input cannot be encoded, or does not fit the schema of a forward-only function.
    * @throws `TypeError` if an option is invalid, or inside a durable function.
    */
   start(input: In, options?: StartOptions & { client?: Client }): Promise<Execution<Out>>
@@ -33,7 +48,7 @@ export interface Startable<In, Out> extends Declaration {
    * @param input - The input, which must be JSON of at most 10 MiB.
    * @throws {@link PawlError} with the code `already_exists` if the key is in use, or `no_definition` if the target is
    * not registered.
-   * @throws {@link PayloadError} if the input cannot be encoded.
+   * @throws {@link PayloadError} if the input cannot be encoded, or does not fit the schema of a forward-only function.
    * @throws `TypeError` if an option is invalid, or inside a durable function.
    * @throws {@link ExecutionFailed} if the execution fails, times out or is terminated.
    */
@@ -53,7 +68,8 @@ export interface Step<In, Out> extends Startable<In, Out> {
   /**
    * Runs the step. The call starts immediately, even if it is not awaited.
    *
-   * @throws {@link StepFailed} inside a function, if the step has no attempt left.
+   * @throws {@link StepFailed} inside a function, if the step has no attempt left. In a forward-only function, the
+   * call waits instead, unless the error is terminal or the call sets `onError`.
    * @throws {@link Canceled} if the execution is canceled.
    */
   (input: In): Future<Out>
@@ -78,7 +94,8 @@ export interface Fn<In, Out> extends Startable<In, Out> {
   /**
    * Runs a child execution, and returns its result.
    *
-   * @throws {@link StepFailed} if the child does not complete.
+   * @throws {@link StepFailed} if the child does not complete. Without `onError`, a forward-only function gets only the
+   * child's terminal error, cancellation or time limit.
    * @throws {@link Canceled} if the execution is canceled.
    * @throws `TypeError` outside a durable function.
    */
@@ -125,9 +142,9 @@ export interface FunctionOptions<In = never> {
   /**
    * The release whose rules apply to new executions. With `'0.3'`, a return cancels the open children, and every call
    * without a key is new work. A step result that cannot be stored fails its call, and an input without a schema
-   * receives the whole object from a trigger. The default is `'0.4'`.
+   * receives the whole object from a trigger. `'0.6'` selects the rules of {@link durableFn}. The default is `'0.4'`.
    */
-  rules?: '0.3' | '0.4'
+  rules?: '0.3' | '0.4' | '0.6'
   /**
    * The winner of a race between signals or requests that have already arrived. With `'arrival'`, the default, the
    * oldest message wins. With `'code'`, the wait that the code made first wins, and a race between settled promises
@@ -151,6 +168,10 @@ export interface FunctionOptions<In = never> {
   /** Lets MCP clients call it as a tool. By default, it is not a tool. */
   tool?: ToolOptions
 }
+
+/** Options of {@link durableFn}. */
+export interface DurableFunctionOptions<In = never>
+  extends Omit<FunctionOptions<In>, 'strict' | 'rules' | 'onContinue'>, FunctionSettings {}
 
 interface Kinds<In, Out> {
   step: Step<In, Out>
@@ -216,7 +237,7 @@ export interface Declare<Kind extends keyof Kinds<never, never>, Options> {
   ): Kinds<In, Result<Awaited<Out>>>[Kind]
 }
 
-type AnyOptions = StepOptions & FunctionOptions & Schemas<Schema, Schema>
+type AnyOptions = StepOptions & FunctionOptions & FunctionSettings & Schemas<Schema, Schema>
 
 export const optionNames: Record<'step' | 'function', (keyof AnyOptions)[]> = {
   step: [
@@ -258,7 +279,26 @@ export const optionNames: Record<'step' | 'function', (keyof AnyOptions)[]> = {
 export const step = declarer('step') as Declare<'step', StepOptions>
 
 /**
- * Declares a durable function. Its body may run again from the first line at any time, and calls that have
+ * Declares a forward-only function. Its body may run again from the first line at any time, and finished calls then
+ * return their recorded results. Effects and random numbers therefore belong in steps. `Date` returns recorded time.
+ *
+ * A failing step is retried, and then waits for a fix or an operator. The function receives the error only if it is
+ * {@link Terminal}, or if the call sets `onError`. A bug in the function stalls the execution, and undoes nothing.
+ * {@link Declare} lists the signatures, and {@link DurableFunctionOptions} the options.
+ *
+ * @example
+ * ```ts
+ * const checkout = pawl.durableFn('checkout', { input: Order, timeLimit: '30 days' }, async (order) => {
+ *   await charge(order)
+ *   return ship(order)
+ * })
+ * ```
+ */
+export const durableFn = declarer('function', true) as Declare<'function', Omit<DurableFunctionOptions, 'triggers'>>
+
+/**
+ * Declares a classic durable function, which fails when a step has no attempt left. Prefer {@link durableFn}.
+ * Its body may run again from the first line at any time, and calls that have
  * ended then return their recorded results. Effects, clocks and random numbers therefore belong in steps.
  * {@link Declare} lists the signatures, and {@link FunctionOptions} the options.
  */
@@ -321,17 +361,27 @@ export function task<In = object | void, Out = JsonObject>(name: string, options
   return Object.assign(bind(target), { options: (options: StepCallOptions) => bind(withOptions(target, options)) })
 }
 
-function declarer(kind: 'step' | 'function'): unknown {
+function declarer(kind: 'step' | 'function', forwardOnly = false): unknown {
   const declare = (name: string, ...rest: [Spec['body']] | [AnyOptions, Spec['body']]): Declaration =>
     validated(declare, `${kind} ${typeof name === 'string' ? name : 'declaration'}`, () => {
       const [options, body] = rest.length === 1 ? [{}, rest[0]] : rest
-      const target = describe(kind, name, { version: kind === 'function' ? 1 : 0, ...options })
+      if (forwardOnly) refuseClassicOptions({ ...options })
+      const rules = forwardOnly ? { rules: '0.6' as const } : {}
+      const target = describe(kind, name, { version: kind === 'function' ? 1 : 0, ...options, ...rules })
       if (typeof body !== 'function') throw new TypeError('the last argument must be the body')
-      checkDeclarationKeys(kind, name, { ...options })
+      if (isForwardOnly(target)) checkForwardOnlyKeys({ ...options })
+      else checkDeclarationKeys(kind, name, { ...options })
       const tool = functionTool({ ...options }, body.length > 0)
-      return register(create({ ...target, body, tool, location: callerOf(declare) }))
+      const location = callerOf(declare)
+      if (isForwardOnly(target)) installClock(location)
+      return register(create({ ...target, body, tool, location }))
     })
   return declare
+}
+
+function checkForwardOnlyKeys(options: AnyOptions): void {
+  const implied = { strict: undefined, rules: undefined, onContinue: undefined }
+  checkKeys({ ...options, ...implied }, [...optionNames.function.filter((name) => !(name in implied)), ...settingNames])
 }
 
 /**
@@ -339,6 +389,8 @@ function declarer(kind: 'step' | 'function'): unknown {
  * is strict, because release 0.3 accepted an object that also holds the application's own settings.
  */
 function checkDeclarationKeys(kind: 'step' | 'function', name: string, options: AnyOptions): void {
+  // A released program may have its own property description, which causes only a warning.
+  if (kind === 'function') refuseSettings(options.strict ? options : { ...options, description: undefined })
   // A released program may have a property such as shard or sharedPool, so shared must match exactly.
   const prefixes = Object.values(optionNames).flatMap((names) =>
     names.filter((option) => option !== 'shared').map((option) => option.slice(0, 4).toLowerCase()),
@@ -389,6 +441,7 @@ export function describe(kind: Spec['kind'], name: string, options: AnyOptions =
     throw new TypeError('compensation must be a step, and only a step can have one')
   }
   if (compensation) checkNotInline(compensation)
+  if (compensation) checkNoOnError(compensation)
   if (compensation?.key) throw new TypeError('a compensation cannot have a key; remove options')
   if (compensation?.domain)
     throw new TypeError('a declared compensation runs in the domain of its step; remove options')
@@ -404,8 +457,15 @@ export function describe(kind: Spec['kind'], name: string, options: AnyOptions =
   const foreign = kind === 'task' || kind === 'workflow'
   const formats = { input: { schema: input }, output: { foreign, schema: output } }
   const specific =
-    kind === 'function' ? { strict, rules, messageOrder } : { strictCall: strict, shared: options.shared === true }
+    kind === 'function' ? functionRules(options) : { strictCall: strict, shared: options.shared === true }
   return { kind, name, version, was, dropped, compensation, onContinue, defaults, triggers, ...specific, ...formats }
+}
+
+function functionRules(options: AnyOptions): Pick<Spec, 'strict' | 'rules' | 'messageOrder' | 'settings'> {
+  const { strict, rules, messageOrder } = options
+  if (!isForwardOnly(options)) return { strict, rules, messageOrder }
+  refuseClassicOptions(options)
+  return { strict: true, rules, messageOrder, settings: encodeSettings(options) }
 }
 
 /** Returns the calls that a function can make on a target. */

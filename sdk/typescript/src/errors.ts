@@ -45,7 +45,7 @@ export class Terminal extends Failure {}
 /**
  * A step throws RetryAfter when a provider has asked for a delay, as in a Retry-After header. Under a policy with
  * retryAfter, all tasks with the same key wait that long, and the failure uses no attempt. Without such a policy,
- * it is an ordinary Failure.
+ * it is an ordinary Failure, except that it delays the next attempt in a forward-only function.
  */
 export class RetryAfter extends Failure {
   /** The requested delay in milliseconds. */

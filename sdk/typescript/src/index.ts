@@ -1,6 +1,6 @@
 // The TypeScript SDK of Pawl: durable functions, workers and a client.
 export { attempt, checkpoint, emit, flush, lastCheckpoint, log } from './attempt.js'
-export type { Callable, ChildOptions, StepCallOptions } from './call-options.js'
+export type { Callable, ChildOptions, EffectOptions, StepCallOptions } from './call-options.js'
 export { type Callback, callback, type CallbackHandle, type CallbackOptions, callbackUrl } from './callback.js'
 export {
   canceled,
@@ -23,17 +23,28 @@ export { type Execution, ExecutionFailed, type OperationOptions, type SignalOpti
 export type { Change, Chunk } from './client/follow.js'
 export type { RemainingCompensation } from './client/compensations.js'
 export type { ExecutionInfo, Status, TaskInfo, TaskStatus, UncertainCall } from './client/info.js'
+export type { Remedy, Resolution } from './client/remedies.js'
 export type { ParkedCalls, RepairOptions, RerunOptions, RestartOptions } from './client/repairs.js'
 export type { RetryOptions, UpgradeOptions } from './client/repairs.js'
 export type { ScheduleInfo, ScheduleOptions, Schedules } from './client/schedules.js'
 export { context, type RequestContext, withContext } from './context.js'
-export { fn, remoteFn, remoteStep, step, task, workflow } from './declarations.js'
+export {
+  durableFn,
+  type DurableFunctionOptions,
+  fn,
+  remoteFn,
+  remoteStep,
+  step,
+  task,
+  workflow,
+} from './declarations.js'
 export type { Declare, Fn, FunctionOptions, RemoteOptions, Startable, Step, StepOptions, Task } from './declarations.js'
 export type { Duration } from './duration.js'
 export { deleteEntity, entity, entityKey, method, remoteEntity } from './entity/entity.js'
 export type { Entity, EntityHandle, EntityOptions, Method, MethodOptions } from './entity/entity.js'
 export { BadSignal, CallError, Canceled, Dropped, Failure, type FailureOptions } from './errors.js'
 export { RetryAfter, Snooze, StepFailed, Terminal, TimedOut } from './errors.js'
+export type { FunctionSettings } from './function-settings.js'
 export { type InlineStep, inlineStep } from './inline-step.js'
 export { parse as parseJson, PayloadError, stringify as stringifyJson } from './json.js'
 export type { Logger } from './log.js'

@@ -18,6 +18,7 @@ import {
 } from './postgres-table.js'
 import { type Declaration, spec, stepsUndoneBy } from './spec.js'
 import { currentStep } from './step-scope.js'
+import { classicTerminal } from './terminal-errors.js'
 import type { InputOf, MustBeJson, OutputOf, Result } from './types.js'
 import { validated } from './validation.js'
 import { CodeMismatch } from './worker/step-run.js'
@@ -139,7 +140,7 @@ export function database<P extends Pool>(pool: P): Database<Pick<P, 'query'>> {
     },
     async committed(tx) {
       const key = attempt().compensatedKey
-      if (!key) throw new Terminal('committed works only in a compensation that is declared on its step')
+      if (!key) throw classicTerminal('retry', 'committed works only in a compensation that is declared on its step')
       const open = transactions.get(tx)
       const stored = open
         ? withInitialRole(open, () => claim(open.client, open.table.name, key, ''))
@@ -159,7 +160,7 @@ function checkUndoesTransactions(compensation: string): void {
   const problem = other
     ? `${compensation} undoes the step ${other.name}, which is not transactional; give that step a compensation that does not call committed`
     : `this process declares no transactional step with the compensation ${compensation}; import the module of that step`
-  throw new Terminal(`committed cannot determine whether the call took effect: ${problem}`)
+  throw classicTerminal('retry', `committed cannot determine whether the call took effect: ${problem}`)
 }
 
 function declareStep(pool: Pool, name: string, { isolation, ...options }: Options, body: Body): unknown {
@@ -176,7 +177,10 @@ function declareStep(pool: Pool, name: string, { isolation, ...options }: Option
     const scope = currentStep(name)
     // A recursive call would wait for its own key forever.
     if (current.lease && (scope?.inTransaction || ![name, ...(options.was ?? [])].includes(current.step))) {
-      throw new Terminal(`the transactional step ${name} cannot run inside another step; call it from a function`)
+      throw classicTerminal(
+        'retry',
+        `the transactional step ${name} cannot run inside another step; call it from a function`,
+      )
     }
     const key = current.lease ? current.idempotencyKey : randomUUID()
     const run = async (tx: Queryable) => encodeResult(await body(tx, input), options.output)
@@ -260,7 +264,7 @@ async function runOnce(client: Queryable, key: string, body: (tx: Queryable) => 
   const query = (...args: Parameters<Queryable['query']>) => {
     if (running && open.roleSwitched) throw new TypeError(overlapped)
     if (running && transactionControl.test((args[0] as { text?: string }).text ?? args[0])) {
-      throw new Terminal('a transactional step cannot begin, commit or roll back; return or throw instead')
+      throw classicTerminal('retry', 'a transactional step cannot begin, commit or roll back; return or throw instead')
     }
     return whileRunning(...args)
   }
@@ -269,7 +273,7 @@ async function runOnce(client: Queryable, key: string, body: (tx: Queryable) => 
   const result = await body(tx).finally(() => (running = false))
   if (open.roleSwitched) throw new TypeError(overlapped)
   await client.query('RELEASE SAVEPOINT pawl_step').catch((error: unknown) => {
-    throw hasCode(error, missingSavepoint) ? new Terminal(ended) : error
+    throw hasCode(error, missingSavepoint) ? classicTerminal('park', ended) : error
   })
   // An UPDATE would take predicate locks, which make unrelated serializable steps conflict.
   const store = `${insert(table.name)} DO UPDATE SET result = excluded.result`
@@ -302,7 +306,7 @@ async function claim(tx: Queryable, table: string, key: string, result: string |
   if ((await tx.query(`${insert(table)} DO NOTHING`, [key, result])).rowCount === 1) return undefined
   const [row] = (await tx.query(`SELECT result FROM ${table} WHERE key = $1`, [key])).rows
   if (!row) throw new Error('the stored result was deleted from pawl_steps')
-  if (typeof row.result !== 'string') throw new Terminal(ended)
+  if (typeof row.result !== 'string') throw classicTerminal('park', ended)
   return row.result
 }
 

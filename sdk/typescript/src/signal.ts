@@ -1,3 +1,4 @@
+import { type EffectOptions, raisesErrors } from './call-options.js'
 import { activation, newCall, targetId, waitFor, type WaitOptions } from './calls.js'
 import { messageOf } from './errors.js'
 import { CallKind } from './gen/function_pb.js'
@@ -9,6 +10,7 @@ import { checkKeys, validated } from './validation.js'
 
 /** A method type, which keeps every signal assignable to `Signal<unknown>`. */
 type Send<In> = { send(payload: In): Future<string> }['send']
+type Sender<In> = Send<In> & { options(options: EffectOptions): Send<In> }
 
 /** A signal with a name and a payload type. The sender passes `In`, and the function receives `Out`. */
 export interface Signal<In, Out = In> {
@@ -27,12 +29,13 @@ export interface Signal<In, Out = In> {
   /**
    * Inside a function, addresses an execution by its id. Calling the result sends the signal exactly once, and returns
    * the id. That call throws {@link StepFailed} with the type `NotRunning` or `Exhausted` if the signal is refused.
+   * A forward-only function waits instead, unless it calls `to(target).options({ onError: 'raise' })(payload)`.
    *
    * @throws `TypeError` if the target is invalid.
    */
-  to(target: { id: string }): Send<In>
+  to(target: { id: string }): Sender<In>
   /** Addresses the open execution of a function or a workflow by its idempotency key. */
-  to(fn: Declaration | string, target: { key: string }): Send<In>
+  to(fn: Declaration | string, target: { key: string }): Sender<In>
 }
 
 /**
@@ -60,16 +63,29 @@ export function signal(name: string, options: { schema?: Schema } = {}): Signal<
       if (!Object.values(target).every((value) => typeof value === 'string')) {
         throw new TypeError(`signal ${name}: call to({ id }) or to(fn, { key }), where id and key are strings`)
       }
-      return (payload) => send(name, schema, target, payload)
+      const bind = (options: EffectOptions) => {
+        checkKeys(options, ['onError'])
+        const raiseErrors = raisesErrors(name, options)
+        return (payload: unknown) => send(name, schema, target, payload, raiseErrors)
+      }
+      return Object.assign(bind({}), { options: bind })
     },
   }
 }
 
-function send(name: string, schema: Schema | undefined, target: object, payload: unknown): Future<string> {
+function send(
+  name: string,
+  schema: Schema | undefined,
+  target: object,
+  payload: unknown,
+  raiseErrors: boolean,
+): Future<string> {
   const run = activation(`${name}.to`, '; elsewhere, use the signal method of an execution')
   try {
     const input = `${JSON.stringify(target).slice(0, -1)},"payload":${encodeChecked(payload, schema)}}`
-    return run.call(newCall(CallKind.SEND, name, input, digest(input)), { convert: targetId })
+    const call = newCall(CallKind.SEND, name, input, digest(input))
+    if (raiseErrors && run.reportsForwardOnly) call.raiseErrors = true
+    return run.call(call, { convert: targetId })
   } catch (error) {
     run.stall(`payload of the signal ${name}: ${messageOf(error)}`, 'bug', error)
     return new Slot(run)

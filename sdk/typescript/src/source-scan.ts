@@ -1,8 +1,9 @@
 // Searches the source text of a function for the system clock, so that a worker can warn without replacing a global.
 import type { Logger } from './log.js'
 import { readSource } from './replay/bundles.js'
+import { installedAt } from './replay/global-clock.js'
 import { isUnchecked, problemAt } from './replay/nondeterminism.js'
-import type { Spec } from './spec.js'
+import { isForwardOnly, type Spec } from './spec.js'
 
 const clock = [
   /Date\.now\(/,
@@ -23,6 +24,9 @@ const beforeRegExp = /^(?:[(,=:[!&|?{};]|=>|return)$/
 const controlKeyword = /^(?:if|for|await|while|switch|catch)$/
 /** These tokens end the expression of an arrow function. */
 const expressionEnd = /^(?:[,;]|const|let|var|return|if|for|while|throw|try)$/
+/** Matches a top-level declaration that keeps a reference to Date or Date.now. */
+const dateAlias =
+  /^(?:export )?(?:(?:const|let|var) (?!.*=>).*(?:\bDate\.now\b(?!\s*\()|= Date\s*(?:;|$))|class \w+ extends Date\b)/
 const maxUses = 20
 
 /** The code between a pair of brackets. */
@@ -44,7 +48,7 @@ export function warnOfSources(functions: readonly Spec[], logger: Logger): void 
   const seen = logged.get(logger) ?? new Set()
   logged.set(logger, seen)
   for (const target of functions) {
-    for (const problem of sourceProblems(target, !target.strict)) {
+    for (const problem of [...sourceProblems(target, !target.strict), ...aliasProblems(target)]) {
       if (!seen.has(problem)) logger.warn(`pawl: ${target.name}: ${problem}`)
       seen.add(problem)
     }
@@ -52,17 +56,32 @@ export function warnOfSources(functions: readonly Spec[], logger: Logger): void 
 }
 
 /** Describes the reads of the clock in a function's own body, and optionally its calls of Math.random. */
-export function sourceProblems({ body, methodBody, location = '' }: Spec, includeRandom: boolean): string[] {
+export function sourceProblems(target: Spec, includeRandom: boolean): string[] {
+  const { body, methodBody, location = '' } = target
+  const forwardOnly = isForwardOnly(target)
   const source = String(methodBody ?? body)
   const [, file = '', line = '1'] = /^(.*):(\d+):\d+$/.exec(location) ?? []
-  const uses = findUses(source).filter((offset) => includeRandom || !source.startsWith('Math', offset))
+  const uses = findUses(source)
+    .filter((offset) => includeRandom || !source.startsWith('Math', offset))
+    .filter((offset) => !forwardOnly || !/^(?:new )?Date/.test(source.slice(offset)))
   if (uses.length === 0 || isUnchecked(file)) return []
   const text = readSource(file) || readSource(`file://${file}`)
   return uses.slice(0, maxUses).map((offset) => {
     const found = findLine(text, Number(line), source, offset)
     const place = found ? `${file}:${found}` : `a line of the code that is declared at ${file}:${line}`
-    return problemAt(source.startsWith('Math', offset) ? 'random' : 'clock', place)
+    return problemAt(source.startsWith('Math', offset) ? 'random' : forwardOnly ? 'unrecorded clock' : 'clock', place)
   })
+}
+
+/** Describes the aliases of Date that precede the first forward-only declaration of the process, in the same file. */
+export function aliasProblems({ location = '' }: Spec): string[] {
+  const [, file, line] = /^(.*):(\d+):\d+$/.exec(location) ?? []
+  if (!file || location !== installedAt || isUnchecked(file)) return []
+  const lines = (readSource(file) || readSource(`file://${file}`)).split('\n', Number(line) - 1)
+  const describe = (number: number) =>
+    `the alias or subclass of Date at ${file}:${number} reads the system clock, because it precedes the first ` +
+    'forward-only function; if a function uses it, move it below that declaration, or call Date.now() directly'
+  return lines.flatMap((text, index) => (dateAlias.test(text) ? describe(index + 1) : [])).slice(0, maxUses)
 }
 
 /** Returns the offsets of the uses outside nested functions. A nested function may be the closure of an inline step. */

@@ -3,7 +3,7 @@ import { CallKind, FunctionRules, type NewCall_KeyConflict } from './gen/functio
 import type { Format } from './payload.js'
 import type { EncodedDefaults } from './step-defaults.js'
 import type { Trigger } from './triggers.js'
-import type { Registration, RequestRegistration, ToolRegistration } from './work-stream/messages.js'
+import type { EncodedSettings, Registration, RequestRegistration, ToolRegistration } from './work-stream/messages.js'
 
 /** Describes a step, function, workflow or task type without its TypeScript types. */
 export interface Spec {
@@ -21,6 +21,8 @@ export interface Spec {
   messageOrder?: 'arrival' | 'code' | undefined
   compensation?: Spec | undefined
   onContinue?: 'keep' | 'discard' | undefined
+  /** Set for a forward-only function. */
+  settings?: EncodedSettings | undefined
   defaults?: EncodedDefaults | undefined
   triggers?: readonly Trigger[] | undefined
   tool?: ToolRegistration | undefined
@@ -44,6 +46,7 @@ export interface Spec {
   conflict?: NewCall_KeyConflict | undefined
   delayMillis?: number
   domain?: string | undefined
+  raiseErrors?: boolean | undefined
   refTag?: string | undefined
   /** The file and line of a declaration with a body. */
   location?: string
@@ -63,11 +66,16 @@ export interface Address {
   encode(value: unknown): string
 }
 
-export const ruleVersions = { '0.3': FunctionRules.V0_3, '0.4': FunctionRules.V0_4 }
+export const ruleVersions = { '0.3': FunctionRules.V0_3, '0.4': FunctionRules.V0_4, '0.6': FunctionRules.V0_6 }
 
 /** Returns the rules that a function selects for new executions. */
 export function rulesOf({ rules = '0.4' }: Spec): FunctionRules {
   return ruleVersions[rules]
+}
+
+/** Reports whether a function declares that its new executions are forward-only. */
+export function isForwardOnly(target: Pick<Spec, 'rules'> | undefined): boolean {
+  return target?.rules === '0.6'
 }
 
 export const spec = Symbol('spec')
@@ -166,13 +174,14 @@ export class Catalog {
         kind === 'step' ? { name, location, defaults } : [],
       ),
       functions: this.functions.map(
-        ({ name, version, location, entity, tool, strict, messageOrder, triggers = [] }) => ({
+        ({ name, version, location, entity, tool, strict, settings, messageOrder, triggers = [] }) => ({
           name,
           version,
           location,
           entity: entity?.type,
           tool,
           strict,
+          settings,
           messageOrder,
           requests: requestsOf(name),
           triggers: withTriggers ? triggers : undefined,

@@ -20,7 +20,10 @@ export interface Retries {
  * starts. A task type that was applied as a document, such as an operator's edit, overrides all of them.
  */
 export interface StepDefaults {
-  /** The number of attempts after the first, or a retry policy. 0 disables retries. The default is 5. */
+  /**
+   * The number of attempts after the first, or a retry policy. 0 disables retries. The default is 5. A forward-only
+   * function retries for about a day by default, unless the call sets `onError`.
+   */
   retries?: number | Retries
   /** The time limit of one attempt. An attempt that times out is retried. The default is no limit. */
   timeout?: Duration
@@ -30,7 +33,8 @@ export interface StepDefaults {
   progressTimeout?: Duration
   /**
    * Parks a function's call that has no attempt left, instead of failing it. The call waits for
-   * `Client.resumeParked`. A terminal error still fails the call. The default is false.
+   * `Client.resumeParked`. A terminal error still fails the call. The default is false. Forward-only functions
+   * ignore this option.
    */
   park?: boolean
 }

@@ -1,9 +1,15 @@
 import { inspect } from 'node:util'
-import { findCause, Terminal } from './errors.js'
+import { CallError, Dropped, type FailureOptions, findCause, Terminal } from './errors.js'
 
 type ErrorClass = abstract new (...args: never[]) => Error
 
 const classes = new Set<ErrorClass>([Terminal])
+/** The classes that an adapter has registered. A bug can cause them, so they stall a forward-only function. */
+export const classicTerminalClasses = new Set<ErrorClass>()
+
+/** The way in which a step of a forward-only function waits. A step that has had its effect is parked. */
+type Recovery = 'retry' | 'park'
+const recoveries = new WeakMap<Terminal, Recovery>()
 
 /**
  * Registers error classes that are expected outcomes, such as a library's usage limit. If a function does not catch
@@ -21,6 +27,32 @@ export function terminalErrors(...types: ErrorClass[]): void {
 }
 
 /** Reports whether an error or one of its causes is Terminal, or has a registered class. */
-export function failsFunction(error: unknown): boolean {
-  return [...classes].some((type) => findCause(error, type))
+export function failsFunction(error: unknown, forwardOnly: boolean): boolean {
+  if (forwardOnly && recoveryOf(error)) return false
+  return [...classes, ...(forwardOnly ? [] : classicTerminalClasses)].some((type) => findCause(error, type))
+}
+
+/** Returns a bug among the errors of Promise.any. Without that bug, its alternative might have succeeded. */
+export function findAggregatedBug(error: unknown): unknown {
+  if (!(error instanceof AggregateError) || classes.has(AggregateError)) return undefined
+  return error.errors.find(
+    (each) => !findCause(each, CallError) && !findCause(each, Dropped) && !failsFunction(each, true),
+  )
+}
+
+/**
+ * Returns an error for a problem that the SDK has detected. It is terminal only in classic executions, because the
+ * application has not decided to end the work.
+ */
+export function classicTerminal(recovery: Recovery, message: string, options?: FailureOptions): Terminal {
+  const error = new Terminal(message, options)
+  Error.captureStackTrace(error, classicTerminal)
+  recoveries.set(error, recovery)
+  return error
+}
+
+/** Returns the recovery if the first Terminal among an error and its causes comes from classicTerminal. */
+export function recoveryOf(error: unknown): Recovery | undefined {
+  const terminal = findCause(error, Terminal)
+  return terminal && recoveries.get(terminal)
 }

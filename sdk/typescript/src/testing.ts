@@ -2,17 +2,20 @@
 import { executionId } from './calls.js'
 import { Client, type StartOptions } from './client/client.js'
 import type { Execution } from './client/execution.js'
+import type { Remedy } from './client/remedies.js'
 import type { Fn, Startable, Step } from './declarations.js'
 import { type Duration, toMillis } from './duration.js'
+import { aliasProblems } from './source-scan.js'
 import { explore, type ExploreOptions, type Harness, ignoreEnded, type Injector } from './testing/explore.js'
 import type { InlineStep } from './inline-step.js'
 import { RepeatWatcher } from './testing/repeats.js'
+import { describeStalls, stalledCalls, StallWatcher } from './testing/stalled-calls.js'
 import { KitWorkers } from './testing/workers.js'
 import { Observer } from './replay/observer.js'
 import { requireFeature } from './rpc/features.js'
 import { noCredentials, openSandboxes, type Sandbox } from './testing/sandboxes.js'
 import { type ServerProcess, startServer } from './server-process.js'
-import { type Declaration, queueOf, type Spec, spec } from './spec.js'
+import { type Declaration, declared, queueOf, type Spec, spec } from './spec.js'
 import type { Frozen, JsonObject } from './types.js'
 import type { TestHooks } from './worker/dispatcher.js'
 import type { StepRun } from './worker/step-run.js'
@@ -26,7 +29,10 @@ export type TestContext =
   { after(cleanUp: () => Promise<void>): void } | { onTestFinished(cleanUp: () => Promise<void>): void }
 
 /** A response of the sandbox's control API. A skip returns the time, and an error has a message. */
-type ControlResponse = { time?: string; message?: string }
+type ControlResponse = { time?: string; code?: string; message?: string }
+
+/** A skip has stopped because its execution is stalled. */
+class StalledSkip extends Error {}
 
 /** Options of {@link testKit}. The worker options apply to the kit's own worker; `serve: []` disables that worker. */
 export interface KitOptions extends Pick<
@@ -72,7 +78,8 @@ export async function testKit(test?: TestContext, options: KitOptions = {}): Pro
 
 /**
  * A cluster with a worker. A stalled function fails the test, and so does a replay that makes other calls.
- * A read of the system clock in function code only logs a warning.
+ * A call of a forward-only function fails the test once it is parked or has failed six times; see
+ * {@link Kit.waitForStall}. A read of the system clock in a classic function only logs a warning.
  *
  * @remarks While the kit is open, it is the default cluster of new clients and workers, and of `start` and `run`.
  * Mocks, crashes and replay checks apply to all of its workers in this process. The kit's own worker serves only the
@@ -83,6 +90,7 @@ export class Kit {
   readonly client: Client
   private readonly workers: KitWorkers
   private readonly repeats: RepeatWatcher
+  private readonly stalls: StallWatcher
   private readonly observer: Observer
   /** The kit's entry in openSandboxes. */
   private readonly entry: Sandbox
@@ -117,7 +125,11 @@ export class Kit {
       join: (worker, queues) => this.workers.join(worker, queues),
     }
     this.repeats = new RepeatWatcher(this.client, (id, reason) => this.stalled(id, reason))
+    this.stalls = new StallWatcher(this.client, (id, reason) => this.stalled(id, reason))
     this.observer = new Observer({ replays: false, warn: (message) => (logger ?? console).warn(`pawl: ${message}`) })
+    for (const declaration of serve ?? declared()) {
+      for (const problem of aliasProblems(declaration[spec])) this.observer.report(declaration.name, problem)
+    }
     openSandboxes.add(this.entry)
   }
 
@@ -160,12 +172,30 @@ export class Kit {
    */
   async advance(duration: Duration): Promise<void> {
     await this.skip({ by: `${toMillis(duration)}ms` })
+    await this.stalls.check()
+    this.throwProblems()
+  }
+
+  /**
+   * Skips time until a call of a forward-only execution, or of a descendant, waits for a fix or an operator. That stall
+   * does not fail the test, which can then change a mock, skip more time, or call `retry`, `resolve` or `cancel`.
+   *
+   * @returns The stalled calls.
+   * @throws `Error` if the execution ends or blocks without such a call, or if the function's own code stalls.
+   */
+  async waitForStall(execution: { readonly id: string }): Promise<[Remedy, ...Remedy[]]> {
+    const [first, ...others] = await this.skipToEnd(execution.id)
+    if (!first) throw new Error(`execution ${execution.id} has ended without a stalled call`)
+    return [first, ...others]
   }
 
   /**
    * Runs a function without a fault, and then once for each possible crash, cancellation and failure. It
    * returns the number of runs, or throws with the shortest sequence of faults that stalls the function or fails the
    * check. The kit must run no other execution meanwhile. Between runs, it deletes the keyed executions of the last run.
+   *
+   * In a forward-only function, each step also keeps failing after its effect until it stalls. The kit then retries
+   * the execution in one run, and cancels it in another.
    */
   explore<In, Out>(
     target: Startable<In, Out>,
@@ -239,6 +269,7 @@ export class Kit {
     await this.background
     await this.workers.close()
     await this.repeats.close()
+    await this.stalls.close()
     this.client.close()
     await this.sandbox.stop()
     for (const step of this.crashes) this.problems.push(`the crash after ${step} never happened`)
@@ -254,10 +285,30 @@ export class Kit {
   private skipping<Out>(execution: Execution<Out>): Execution<Out> {
     const result = execution.result.bind(execution)
     execution.result = async (options) => {
-      await this.skip({ execution: execution.id }, options?.signal)
+      const calls = await this.skipToEnd(execution.id, options?.signal)
+      if (calls.length > 0) throw new Error(`execution ${execution.id} stalled: ${describeStalls(calls)}`)
       return result(options)
     }
     return execution
+  }
+
+  /** Skips time until an execution has ended or has stalled calls, and returns those calls. */
+  private async skipToEnd(execution: string, signal?: AbortSignal): Promise<Remedy[]> {
+    for (;;) {
+      try {
+        await this.skip({ execution }, signal)
+        return []
+      } catch (error) {
+        if (!(error instanceof StalledSkip)) throw error
+        const { forwardOnly } = await this.client.execution(execution).get()
+        if (!forwardOnly && (await stalledCalls(this.client, execution)).length === 0) throw error
+        // A call stays stalled while the attempt after a retry is running.
+        await this.skip({ by: '0ms' }, signal)
+        const calls = await this.stalls.acknowledge(execution)
+        if (calls.length > 0) return calls
+        if ((await this.client.execution(execution).why()).some(({ kind }) => kind === 'stalled')) throw error
+      }
+    }
   }
 
   private hooks(restart: () => Promise<string> | undefined): TestHooks {
@@ -314,8 +365,9 @@ export class Kit {
       signal,
     })
     const body = (await response.json()) as ControlResponse
-    if (!response.ok) throw new Error(await this.repeats.explain(body.message ?? ''))
-    return body
+    if (response.ok) return body
+    const message = await this.repeats.explain(body.message ?? '')
+    throw body.code === 'stalled' ? new StalledSkip(message) : new Error(message)
   }
 
   private throwProblems(): void {

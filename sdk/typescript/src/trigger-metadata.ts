@@ -1,7 +1,7 @@
 // Handles the members that schedules and event handlers add to an input. See docs/internals/protocol.md.
 import { chain, decode, encodeObject, type Format, isObject } from './payload.js'
 
-const names = [
+export const metadataNames = [
   '_startedByScheduler',
   '_scheduledTime',
   '_executedTime',
@@ -16,10 +16,10 @@ const names = [
  * It returns a promise only if the schema is asynchronous.
  */
 export function selectInput(text: string, format: Format): string | Promise<string> {
-  if (!names.some((name) => text.includes(name))) return text
+  if (!metadataNames.some((name) => text.includes(name))) return text
   const whole = decode(text, { ...format, schema: undefined })
-  if (!isObject(whole) || !names.some((name) => name in whole)) return text
-  const members = Object.fromEntries(Object.entries(whole).filter(([name]) => !names.includes(name)))
+  if (!isObject(whole) || !metadataNames.some((name) => name in whole)) return text
+  const members = Object.fromEntries(Object.entries(whole).filter(([name]) => !metadataNames.includes(name)))
   const stripped = encodeObject(members)
   const value = decode(stripped, {})
   const wrapped = !isObject(value) || encodeObject(value) !== stripped

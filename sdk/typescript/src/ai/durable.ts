@@ -1,9 +1,11 @@
 import * as ai from 'ai'
+import { raisesErrors } from '../call-options.js'
 import type { StepOptions } from '../declarations.js'
 import { redactedMessages } from '../errors.js'
 import { type InlineStep, inlineStep } from '../inline-step.js'
 import { isObject } from '../payload.js'
-import { terminalErrors } from '../terminal-errors.js'
+import { spec } from '../spec.js'
+import { classicTerminalClasses } from '../terminal-errors.js'
 import { checkChoice, checkKeys, checkShortName, validated } from '../validation.js'
 import { type AgentSteps, currentRun } from './agent.js'
 import { requireFramework } from './framework.js'
@@ -41,6 +43,11 @@ export interface DurableOptions<Tools extends ai.ToolSet = ai.ToolSet> {
   model?: StepOptions
   /** The step options of each tool. A compensation gets `{ id, name, arguments }`. */
   tools?: { [Name in keyof Tools]?: StepOptions }
+  /**
+   * Sets the call option `onError` for the agent's model calls, tool steps and downloads. Without it, a forward-only
+   * function waits after any error of the provider, including a status such as 401.
+   */
+  onError?: 'raise'
   /** Also stores the instructions and the user's new messages, for the console. The default is false. */
   recordPrompts?: boolean
   /**
@@ -71,6 +78,9 @@ const agents = new Map<string, AgentSteps>()
  * its `name`, `message`, `code` and `statusCode`, but not its class. A failed model call throws `StepFailed`, with the
  * HTTP status in `data.statusCode`.
  *
+ * In a forward-only function, those failures wait for a fix instead; see the option `onError`. An uncaught error of the
+ * AI SDK, such as `NoObjectGeneratedError`, stalls that function unless you pass its class to `terminalErrors`.
+ *
  * Results have no response headers or raw bodies, and structured output in `result.text` is reformatted. The durations
  * in `performance` change in each replay, so do not pass them to a step.
  *
@@ -89,7 +99,7 @@ const agents = new Map<string, AgentSteps>()
  * @example
  * ```ts
  * const agent = new ToolLoopAgent({ ...durable('support', { model, tools }), instructions })
- * const support = pawl.fn('support', async (prompt: string) => (await agent.generate({ prompt })).text)
+ * const support = pawl.durableFn('support', async (prompt: string) => (await agent.generate({ prompt })).text)
  * ```
  */
 export function durable<Tools extends ai.ToolSet = Record<never, never>>(
@@ -200,11 +210,16 @@ function idGenerator(prefix: 'aitxt' | 'call'): ai.IdGenerator {
 function declare(name: string, tools: [string, ai.Tool][], options: DurableOptions): AgentSteps {
   if (currentRun())
     throw new TypeError(`call durable('${name}', …) once outside the function, before the worker starts`)
-  checkKeys(options, ['model', 'tools', 'recordPrompts', 'publish'])
+  checkKeys(options, ['model', 'tools', 'recordPrompts', 'publish', 'onError'])
   checkChoice('publish', options.publish, ['text', 'text-and-tools', 'none'])
   const names = tools.filter(([, tool]) => needsStep(tool)).map(([name]) => name)
   checkKeys(options.tools ?? {}, names)
-  terminalErrors(ai.NoObjectGeneratedError, ai.NoOutputGeneratedError, ai.ToolChoiceViolationError, ai.DownloadError)
+  const raiseErrors = raisesErrors(name, options)
+  classicTerminalClasses
+    .add(ai.NoObjectGeneratedError)
+    .add(ai.NoOutputGeneratedError)
+    .add(ai.ToolChoiceViolationError)
+    .add(ai.DownloadError)
   redactedMessages
     .set('AI_TypeValidationError', 'the value does not match its schema')
     .set('AI_JSONParseError', 'the text is not valid JSON')
@@ -212,14 +227,19 @@ function declare(name: string, tools: [string, ai.Tool][], options: DurableOptio
     .set('AI_InvalidResponseDataError', "the provider's response is invalid")
   // Dynamic tools, such as those of an MCP server, can differ between workers, so they get no step by default.
   const own = tools.filter(([key, tool]) => needsStep(tool) && (tool.type !== 'dynamic' || options.tools?.[key]))
+  const declareStep = (stepName: string, stepOptions?: StepOptions) => {
+    const step = inlineStep(stepName, stepOptions)
+    step[spec].raiseErrors = raiseErrors
+    return step
+  }
   return {
     name,
     recordPrompts: options.recordPrompts ?? false,
     publish: options.publish ?? 'text',
     // A deployment may change the model or the prompt, also in a strict function.
-    model: inlineStep(`${name}.model`, { strict: false, ...options.model }),
-    tools: new Map(own.map(([key]) => [key, inlineStep(`${name}.tool.${key}`, options.tools?.[key])])),
-    sharedTool: inlineStep(`${name}.tool`),
-    io: inlineStep(`${name}.io`, { strict: false }),
+    model: declareStep(`${name}.model`, { strict: false, ...options.model }),
+    tools: new Map(own.map(([key]) => [key, declareStep(`${name}.tool.${key}`, options.tools?.[key])])),
+    sharedTool: declareStep(`${name}.tool`),
+    io: declareStep(`${name}.io`, { strict: false }),
   }
 }

@@ -1,8 +1,9 @@
 // Converts between the stream of a model and its complete response, so that both kinds of call have the same record.
 import type { wrapLanguageModel } from 'ai'
 import { emit } from '../attempt.js'
-import { Failure, Terminal } from '../errors.js'
+import { Failure } from '../errors.js'
 import { maxPayload } from '../payload.js'
+import { classicTerminal } from '../terminal-errors.js'
 import type { StreamPlan } from './agent-call.js'
 
 export type Model = ReturnType<typeof wrapLanguageModel>
@@ -71,7 +72,7 @@ class Merger {
   async add(part: StreamPart): Promise<void> {
     const { merged } = this
     if ('delta' in part && (this.length += part.delta.length) > maxPayload) {
-      throw new Terminal(`the model's response has more than ${maxPayload} bytes`, { type: 'TooLarge' })
+      throw classicTerminal('park', `the model's response has more than ${maxPayload} bytes`, { type: 'TooLarge' })
     }
     if (isBlockPart(part)) return this.addToBlock(part)
     switch (part.type) {

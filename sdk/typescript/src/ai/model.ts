@@ -1,12 +1,13 @@
 // Runs the model calls and the downloads of an agent as inline steps.
 import * as ai from 'ai'
 import { attempt } from '../attempt.js'
-import { Failure, findCause, messageOf, RetryAfter, Terminal } from '../errors.js'
+import { Failure, findCause, messageOf, RetryAfter } from '../errors.js'
 import { digest } from '../payload.js'
 import { Call } from '../replay/branch.js'
 import type { CallRecord } from '../replay/journal.js'
 import { agentEndPrefix } from '../replay/records.js'
 import { checkNestedCall } from '../step-scope.js'
+import { classicTerminal } from '../terminal-errors.js'
 import { type AgentRun, type AgentSteps, currentRun, type DownloadedFile } from './agent.js'
 import { type AgentCall, planStream } from './agent-call.js'
 import { findChangedTool, loadPart, storePart } from './model-content.js'
@@ -252,7 +253,8 @@ function classify(error: unknown): unknown {
   const text = `HTTP ${statusCode}: ${messageOf(message ?? error)}`
   const details = { type: String(type), data: { statusCode } }
   if (statusCode === 429) return new RetryAfter(retryMillis(responseHeaders ?? cause?.responseHeaders), text, details)
-  return new (statusCode < 500 && statusCode !== 408 && statusCode !== 409 ? Terminal : Failure)(text, details)
+  if (statusCode >= 500 || statusCode === 408 || statusCode === 409) return new Failure(text, details)
+  return classicTerminal('retry', text, details) // The cause may be an expired API key or a wrong setting.
 }
 
 function retryMillis(headers: Record<string, string> = {}): number {

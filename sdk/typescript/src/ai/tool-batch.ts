@@ -41,7 +41,11 @@ export class ToolBatch {
   private stop(error: unknown): void {
     this.onError()
     // A bug only stalls the function, so the other tools must keep their callbacks for the fixed code.
-    if (findCause(error, Canceled) || !(findCause(error, CallError) || failsFunction(error))) return
+    if (
+      findCause(error, Canceled) ||
+      !(findCause(error, CallError) || failsFunction(error, this.activation.forwardOnly))
+    )
+      return
     for (const [branch, reject] of this.branches) {
       if (branch.returned) continue
       this.activation.settlement.cancelAfterEffects(branch)

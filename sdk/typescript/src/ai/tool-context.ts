@@ -1,6 +1,7 @@
 // Records the changes that a tool makes to its context, so that a replay can apply them without running the tool.
 import { isDeepStrictEqual, types } from 'node:util'
-import { Failure, Terminal } from '../errors.js'
+import { Failure } from '../errors.js'
+import { classicTerminal } from '../terminal-errors.js'
 import { isPlainObject, isTypedValue } from './values.js'
 
 /** A plain object or an array. */
@@ -266,13 +267,15 @@ function isSame(a: unknown, b: unknown): boolean {
 function checkLeaf(value: unknown, path: string): unknown {
   if (isLeaf(value)) return value
   const problem = `the tool has already run, but Pawl cannot record the value that it assigned to ${path}`
-  throw new Terminal(`${problem}; use a plain object or an array, or move it out of the context`, {
+  throw classicTerminal('park', `${problem}; use a plain object or an array, or move it out of the context`, {
     type: 'UnsupportedContext',
   })
 }
 
 function conflict(path: string): Error {
-  return new Terminal(`a tool and other code have changed ${path} concurrently; set toolCallConcurrency to 1`, {
-    type: 'ContextConflict',
-  })
+  return classicTerminal(
+    'park',
+    `a tool and other code have changed ${path} concurrently; set toolCallConcurrency to 1`,
+    { type: 'ContextConflict' },
+  )
 }

@@ -11,6 +11,7 @@ import { digest, encode } from '../payload.js'
 import { Call } from '../replay/branch.js'
 import { type Spec, spec } from '../spec.js'
 import { checkNestedCall, requireStep } from '../step-scope.js'
+import { classicTerminal } from '../terminal-errors.js'
 import { type AgentRun, type AgentSteps, currentRun } from './agent.js'
 import { restoreJsonText, type StoredOutput, storeJsonText } from './json-text.js'
 import { withIdempotencyKey } from './mcp.js'
@@ -199,9 +200,10 @@ function callStep(run: AgentRun, step: Spec, call: ToolCall): Promise<ToolRecord
     if (record.modelOutput)
       modelOutputs.set(modelOutputKey(call.input, record.output), record.modelOutput as ModelOutput)
     if ('output' in record || record.needsFunction) return record
-    return run.refuse(
-      `the result of ${step.name} must be { output } or { modelError }; terminate the execution, and rerun it with --result '{"output": VALUE}'`,
-    )
+    const advice = run.activation.forwardOnly
+      ? 'cancel the execution'
+      : `terminate the execution, and rerun it with --result '{"output": VALUE}'`
+    return run.refuse(`the result of ${step.name} must be { output } or { modelError }; ${advice}`)
   }
   // The batch must see a failure before the next tool gets the lock.
   return run.contextLock.run(call.options.context, (snapshot) => batch.run(() => body(snapshot)))
@@ -240,7 +242,8 @@ async function runTool(call: ToolCall, snapshot: ContextSnapshot, strict: boolea
   } catch (error) {
     if (error instanceof Terminal) throw error
     // The cause is omitted, because it may quote the result.
-    throw new Terminal(
+    throw classicTerminal(
+      'park',
       `the tool ${name} has already run, but its result cannot be converted to JSON; check it for circular references`,
       { type: 'UnsupportedResult' },
     )

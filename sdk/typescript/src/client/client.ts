@@ -4,6 +4,7 @@ import type { Startable } from '../declarations.js'
 import { type Duration, toMillis } from '../duration.js'
 import { BulkExecutionsRequest_Verb as Verb, StartExecutionRequest_Strategy as Strategy } from '../gen/execution_pb.js'
 import { ResolveParkedRequest_Action as ParkedAction } from '../gen/task_pb.js'
+import { checkInput } from '../input-check.js'
 import { stringify } from '../json.js'
 import { type Logger, warner, warnOfIgnoredInput } from '../log.js'
 import { encode, encodeInput, encodeObject, type Format } from '../payload.js'
@@ -13,7 +14,7 @@ import { fromDetail, PawlError } from '../rpc/error.js'
 import { requireFeature } from '../rpc/features.js'
 import type { ConnectionOptions } from '../rpc/settings.js'
 import { findSandbox, settingsFor } from '../testing/sandboxes.js'
-import { declaredFunction, requestsOf, type Spec, spec } from '../spec.js'
+import { declaredFunction, isForwardOnly, requestsOf, type Spec, spec } from '../spec.js'
 import { currentTrace } from '../tracing.js'
 import type { JsonObject } from '../types.js'
 import { protocol } from '../work-stream/messages.js'
@@ -156,7 +157,7 @@ export class Client {
    * @param input - The input, which must be JSON of at most 10 MiB.
    * @throws {@link PawlError} with the code `already_exists` if the key is in use, or `no_definition` if the target is
    * not registered.
-   * @throws {@link PayloadError} if the input cannot be encoded.
+   * @throws {@link PayloadError} if the input cannot be encoded, or does not fit the schema of a forward-only function.
    * @throws `TypeError` if an option is invalid, or inside a durable function.
    */
   start<In, Out>(target: Startable<In, Out>, input: NoInfer<In>, options?: StartOptions): Promise<Execution<Out>>
@@ -164,6 +165,7 @@ export class Client {
   start(name: string, input?: object, options?: StartOptions): Promise<Execution>
   async start(target: Target, input: unknown, options: StartOptions = {}): Promise<Execution<unknown>> {
     const request = startRequest(target, input, options)
+    if (checksInput(target)) await checkInput(target[spec], request.input ?? '')
     if (request.context) await requireFeature(this.connection, 'request_context', options)
     if (request.build) await requireFeature(this.connection, 'builds', options)
     if (request.delayMillis) await requireFeature(this.connection, 'interaction', options)
@@ -179,7 +181,7 @@ export class Client {
    * @param input - The input, which must be JSON of at most 10 MiB.
    * @throws {@link PawlError} with the code `already_exists` if the key is in use, or `no_definition` if the target is
    * not registered.
-   * @throws {@link PayloadError} if the input cannot be encoded.
+   * @throws {@link PayloadError} if the input cannot be encoded, or does not fit the schema of a forward-only function.
    * @throws `TypeError` if an option is invalid, or inside a durable function.
    * @throws {@link ExecutionFailed} if the execution fails, times out or is terminated.
    */
@@ -190,6 +192,7 @@ export class Client {
     const { session } = this
     if (session) {
       const request = startRequest(target, input, options)
+      if (checksInput(target)) await checkInput(target[spec], request.input ?? '')
       if (request.context) await requireFeature(this.connection, 'request_context', options)
       if (request.build) await requireFeature(this.connection, 'builds', options)
       if (request.delayMillis) await requireFeature(this.connection, 'interaction', options)
@@ -365,12 +368,14 @@ export class Client {
       const { requestTo } = specOf(target)
       const fn = requestTo ? declaredFunction(requestTo) : specOf(target)
       if (fn?.kind !== 'function' || !fn.body) throw error
-      const { name, version, entity, strict } = fn
+      const { name, version, entity, strict, settings } = fn
+      const forwardOnly = isForwardOnly(fn)
+      if (forwardOnly) await requireFeature(this.connection, 'forward_only', options)
       const requests = requestsOf(name).map(({ name, starts }) => ({ name, starts })) // Only workers declare tools.
       const interaction = (entity || requestTo) && { protocol, entity: entity?.type, requests }
       if (interaction) await requireFeature(this.connection, 'interaction', options)
       await this.api.functions
-        .register({ name, version, strict, ...interaction }, options)
+        .register({ name, version, strict, forwardOnly, settings, ...interaction }, options)
         .catch(() => Promise.reject(error))
       return start()
     }
@@ -383,6 +388,12 @@ function specOf(target: Target): Omit<Spec, 'was' | 'dropped' | 'input'> {
   return typeof target === 'string'
     ? { kind: 'workflow', name: target, version: 0, output: { foreign: true } }
     : target[spec]
+}
+
+/** Reports whether the target is a forward-only function, or a request to one. */
+function checksInput(target: Target): target is Exclude<Target, string> {
+  const { requestTo } = specOf(target)
+  return isForwardOnly(requestTo ? declaredFunction(requestTo) : specOf(target))
 }
 
 function formatOf(target: Target): Format {

@@ -11,11 +11,13 @@ import { PawlError } from '../rpc/error.js'
 import { requireFeature } from '../rpc/features.js'
 import type { Signal } from '../signal.js'
 import type { JsonObject } from '../types.js'
+import { checkKeys } from '../validation.js'
 import { refuseInFunction } from './api.js'
 import type { Client } from './client.js'
 import { type RemainingCompensation, remainingCompensation, selectionOf } from './compensations.js'
 import { type Change, changes, type Chunk, chunks } from './follow.js'
 import { type ExecutionInfo, executionInfo, type Status, statusName, type TaskInfo, taskInfo } from './info.js'
+import { encodeResolution, type Remedy, remedyOf, type Resolution } from './remedies.js'
 import { nameList, type RerunOptions, type RestartOptions, type RetryOptions, type UpgradeOptions } from './repairs.js'
 
 /** The duration of one long poll. Proxies close a connection that is silent for a minute. */
@@ -193,10 +195,13 @@ export class Execution<Out = JsonObject> {
     return recording
   }
 
-  /** Returns the reasons why the execution is waiting. */
-  async why(options?: CallOptions): Promise<{ kind: string; ref: string; text: string }[]> {
+  /** Returns the reasons why the execution is waiting. The stalls of a forward-only execution have a `remedy`. */
+  async why(options?: CallOptions): Promise<{ kind: string; ref: string; text: string; remedy?: Remedy }[]> {
     const { reasons } = await this.api.explain({ id: this.id }, options)
-    return reasons.map(({ kind, ref, text }) => ({ kind, ref, text }))
+    return reasons.map((reason) => {
+      const { kind, ref, text, remedy } = reason
+      return { kind, ref, text, ...(remedy && { remedy: remedyOf(reason) }) }
+    })
   }
 
   /** Iterates over the current state, and then over each change until the execution ends. */
@@ -294,11 +299,46 @@ export class Execution<Out = JsonObject> {
   /**
    * Runs the failed calls of a finished execution again with their idempotency keys, and keeps the completed calls.
    *
+   * A forward-only execution must be open instead. The retry continues its stalled work at any depth, and logs a warning
+   * if it skips calls. {@link Execution.retryStalled} returns those calls.
+   *
    * @throws {@link PawlError} with the code `conflict` if the plan lacks a required confirmation, or if the execution
    * is running. The code is `nothing_to_retry` if no step has failed.
    */
   async retry(options: RetryOptions = {}): Promise<void> {
     this.repaired(await this.sendRetry(options, false))
+  }
+
+  /**
+   * Like {@link Execution.retry} for an open forward-only execution, but returns the skipped calls.
+   *
+   * @returns The first 100 calls that need {@link Execution.resolve}, such as a dispatched step with `retries: 0`.
+   * @throws {@link PawlError} with the code `conflict` if a forward-only execution has ended.
+   */
+  async retryStalled(options: OperationOptions = {}): Promise<Remedy[]> {
+    const { position, warning, skipped } = await this.sendRetry(options, false)
+    this.repaired({ position, warning: skipped.length > 0 ? '' : warning })
+    return skipped.flatMap((reason) => remedyOf(reason) ?? [])
+  }
+
+  /**
+   * Applies a decision to one call of a forward-only execution. {@link Execution.why} lists the decisions that apply.
+   *
+   * @param call - The reference name of the call, such as `charge__2`, or the id of one of its tasks.
+   * @param options - `dryRun` only checks the request.
+   * @throws {@link PawlError} with the code `conflict` if a worker is running the call, or if the decision does not apply.
+   * @throws `TypeError` if the resolution or an option is invalid.
+   */
+  async resolve(
+    call: string,
+    resolution: Resolution,
+    options: OperationOptions & { dryRun?: boolean } = {},
+  ): Promise<void> {
+    refuseInFunction({ name: 'Resolve' })
+    checkKeys(options, ['dryRun', 'reason', 'signal'])
+    const request = { ...this.request(options), call, dryRun: options.dryRun, ...encodeResolution(resolution) }
+    await requireFeature(this.client.connection, 'forward_only', options)
+    this.position = (await this.api.resolve(request, options)).position || this.position
   }
 
   /** Returns the plan of {@link Execution.retry} with the same options, and changes nothing. */

@@ -29,6 +29,8 @@ export interface ExecutionInfo {
   correlation: string
   /** The build that the execution is pinned to, if it has one. */
   build?: string
+  /** True for a forward-only execution, and otherwise absent. */
+  forwardOnly?: boolean
   /** The code of the function, or of one of its steps, cannot continue until it is fixed. */
   stalled: boolean
   /** The error that stalls the execution, or an empty string. */
@@ -127,6 +129,7 @@ export function executionInfo(e: Execution): ExecutionInfo {
     key,
     correlation,
     ...(e.build && { build: e.build }),
+    ...(e.forwardOnly && { forwardOnly: true }),
     context: e.context,
     ...health,
     ...{ unknownOutcomes, assumedRetries, differentInputs, uncertainCalls },

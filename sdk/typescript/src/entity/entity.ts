@@ -3,12 +3,14 @@ import { inspect } from 'node:util'
 import { activation } from '../calls.js'
 import { type Client, defaultClient } from '../client/client.js'
 import { create, describe, type Fn, type FunctionOptions } from '../declarations.js'
+import { type FunctionSettings, refuseSettings, settingNames } from '../function-settings.js'
+import { installClock } from '../replay/global-clock.js'
 import { type EntitySpec, type EntityState, withDefaults } from './state.js'
 import { checkStateVersion, upgrade } from './version.js'
 import { parse, PayloadError } from '../json.js'
 import { encode, encodeObject, isObject, type Schema } from '../payload.js'
 import type { CallOptions } from '../rpc/connection.js'
-import { type Declaration, register, type Spec, spec } from '../spec.js'
+import { type Declaration, isForwardOnly, register, type Spec, spec } from '../spec.js'
 import { callerOf } from '../stack.js'
 import { functionTool } from '../tool.js'
 import type { InputOf, JsonObject, MustBeJson, OutputOf, Result } from '../types.js'
@@ -22,12 +24,12 @@ export interface Method<State, In, Out> {
   readonly [signature]: (state: State, input: In) => Out
 }
 
-/** Options of {@link method}, besides the `input` and `output` schemas. */
-export type MethodOptions = Pick<FunctionOptions, 'version' | 'dropped' | 'tool'>
+/** Options of {@link method}, besides the `input` and `output` schemas. The settings need the rules `'0.6'`. */
+export type MethodOptions = Pick<FunctionOptions, 'version' | 'dropped' | 'tool'> & FunctionSettings
 
 /**
  * Options of {@link entity}. `strict`, `rules`, `messageOrder` and `version` apply to all methods. A method can override
- * `version`.
+ * `version`. With `rules: '0.6'`, the methods are forward-only, like a {@link durableFn}.
  */
 export interface EntityOptions extends Pick<FunctionOptions, 'strict' | 'rules' | 'messageOrder' | 'version'> {
   /**
@@ -126,13 +128,20 @@ export function entity(type: string, defaults: object, methods: object, options:
     if (!isObject(methods) || Object.keys(methods).length === 0) {
       throw new TypeError('the third argument must be an object with at least one method')
     }
-    const { schema, strict, rules, messageOrder, version, stateVersion = 1, migrate } = options
+    const {
+      schema,
+      strict = isForwardOnly(options) || undefined,
+      rules,
+      messageOrder,
+      stateVersion = 1,
+      migrate,
+    } = options
     const owner = { type, defaults: encodeObject(defaults), schema, strict, stateVersion, migrate }
     const location = callerOf(entity)
     const specs = new Map(
       Object.keys(methods).map((name) => [
         name,
-        { ...localMethod(owner, methods, name, version), location, strict, rules, messageOrder },
+        { ...localMethod(owner, methods, name, options), location, strict, rules, messageOrder },
       ]),
     )
     const handle = (key: string) => createHandle(owner, key, (name) => specs.get(name))
@@ -141,6 +150,7 @@ export function entity(type: string, defaults: object, methods: object, options:
       location,
       methods: [...specs.values()],
     }
+    if (isForwardOnly(target)) installClock(location)
     return register(Object.assign(Object.defineProperty(handle, 'name', { value: type }), { [spec]: target }))
   })
 }
@@ -171,7 +181,7 @@ export function method<State, In = void, Out = void>(
 export function method(options: object, body: unknown): unknown {
   validated(method, 'method', () => {
     if (!isObject(options) || typeof body !== 'function') throw new TypeError('pass the options and then the body')
-    checkKeys(options, ['input', 'output', 'version', 'dropped', 'tool'])
+    checkKeys(options, ['input', 'output', 'version', 'dropped', 'tool', ...settingNames])
   })
   return { options, body }
 }
@@ -224,13 +234,19 @@ function checkType(type: unknown): void {
   if (typeof type !== 'string' || !type) throw new TypeError('the first argument must be the name of the entity type')
 }
 
-function localMethod(owner: EntitySpec, methods: Record<string, unknown>, name: string, version?: number): Spec {
+function localMethod(
+  owner: EntitySpec,
+  methods: Record<string, unknown>,
+  name: string,
+  { version, rules }: EntityOptions,
+): Spec {
   const definition = methods[name]
   const { options, body } = isObject(definition) ? definition : { options: {}, body: definition }
   checkShortName('method', name)
   if (reservedNames.includes(name)) throw new TypeError(`the method name ${name} is reserved; rename the method`)
   if (typeof body !== 'function') throw new TypeError(`${name} must be a function, or a result of pawl.method`)
-  const target = describe('function', `${owner.type}.${name}`, { version, ...(options as MethodOptions) })
+  const target = describe('function', `${owner.type}.${name}`, { version, rules, ...(options as MethodOptions) })
+  if (!isForwardOnly(target)) refuseSettings(options as MethodOptions)
   return {
     ...target,
     version: target.version || 1,

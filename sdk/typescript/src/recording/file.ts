@@ -40,6 +40,8 @@ export interface FileCall extends Pick<CallRecord, 'id' | 'ref' | 'name' | (type
   outcome: keyof typeof Outcome
   digest?: string
   entry?: number
+  endedMillis?: number
+  clockMillis?: number
   reason?: string
   input?: unknown
   output?: unknown
@@ -61,6 +63,7 @@ interface FileContent {
   formatVersion: number
   execution: FileExecution
   entries?: number
+  beganMillis?: number
   rules?: keyof typeof ruleVersions
   calls: FileCall[]
   attempts?: { serial: number; ref: string; status: string; output?: unknown }[]
@@ -72,6 +75,7 @@ interface FileContent {
 export class Recording {
   readonly execution: FileExecution
   readonly entries: number
+  readonly beganMillis: bigint
   readonly rules: FunctionRules | undefined
   /** The calls by reference name, in the order of their ids. */
   readonly calls: ReadonlyMap<string, FileCall>
@@ -79,7 +83,15 @@ export class Recording {
   readonly masked = new Map<string, Set<string>>()
   readonly hasCancellation: boolean
 
-  private constructor({ execution, entries = 0, rules, calls, attempts = [], masked = [] }: FileContent) {
+  private constructor({
+    execution,
+    entries = 0,
+    beganMillis = 0,
+    rules,
+    calls,
+    attempts = [],
+    masked = [],
+  }: FileContent) {
     if (typeof execution?.name !== 'string' || !Array.isArray(calls))
       throw new TypeError('execution or calls is missing')
     if (!execution.function) {
@@ -93,6 +105,8 @@ export class Recording {
     const returned = last?.status === 'COMPLETED' && last.output ? last : undefined
     this.execution = { ...execution, output: (returned ?? execution).output }
     this.entries = entries
+    if (!Number.isSafeInteger(beganMillis)) throw new TypeError('beganMillis must be an integer')
+    this.beganMillis = BigInt(beganMillis)
     checkChoice('rules', rules, Object.keys(ruleVersions))
     this.rules = rules && ruleVersions[rules]
     this.calls = new Map(calls.map((call) => [call.ref, call]))
@@ -136,6 +150,8 @@ export class Recording {
         ...{ id, ref, name, entry, reason },
         ...Object.fromEntries(optionalFields.map((field) => [field, call[field]])),
         branch: call.branch?.map((level) => ({ ...emptyLevel, ...level })),
+        endedMillis: BigInt(call.endedMillis ?? 0),
+        clockMillis: BigInt(call.clockMillis ?? 0),
         kind: CallKind[call.kind],
         outcome: Outcome[call.outcome],
         digest: call.digest === undefined ? digest(`masked ${ref}`) : BigInt(call.digest),
@@ -165,6 +181,8 @@ function checkCall(call: FileCall | null, index: number): void {
     kind: typeof CallKind[call.kind] === 'number',
     outcome: typeof Outcome[call.outcome] === 'number',
     branch: Array.isArray(call.branch ?? []),
+    endedMillis: Number.isSafeInteger(call.endedMillis ?? 0),
+    clockMillis: Number.isSafeInteger(call.clockMillis ?? 0),
     digest: /^\d+$/.test(call.digest ?? '0'),
   }
   for (const [field, ok] of Object.entries(valid ?? { ref: false })) {

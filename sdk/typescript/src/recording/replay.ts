@@ -86,7 +86,8 @@ export async function replay(source: string | URL | Uint8Array, options: ReplayO
 
   const runStep = (slot: Call) =>
     new StepEnvironment({ resources, context }).run(() => runLive(queues.get(slot.call.name) as Spec, slot))
-  const history = { executionId, context, calls, known, rules: recording.rules, input: stringify(input) }
+  const { rules, beganMillis } = recording
+  const history = { executionId, context, calls, known, rules, beganMillis, input: stringify(input) }
   const live = new Set(options.live)
   const run = new OfflineRun(target, history, {
     recording,

@@ -50,7 +50,9 @@ export class Compensations {
     const exact = source.record.outcome !== Outcome.COMPLETED
     const options = { was: source.options.compensationWas, exact, implicit: true, source }
     const child = kind === CallKind.CHILD
-    void this.machine.call({ ref: '', kind: CallKind.COMPENSATION, name, input, digest, domain, child }, options)
+    const call: NewCall = { ref: '', kind: CallKind.COMPENSATION, name, input, digest, domain, child }
+    if (this.machine.forwardOnly && !child) call.replaces = source.record.ref
+    void this.machine.call(call, options)
   }
 
   /** Returns the reason for a stall if a new registration may double a compensation, or undo the wrong amount. */

@@ -103,7 +103,8 @@ export class Journal {
       if (entry <= this.known || this.ahead.has(entry)) continue
       const record = this.open.get(ref)
       const result = { id, entry, outcome, output, reason, request, unvalidated, unknownOutcome, refused, sameAs }
-      if (record) this.close(Object.assign(record, result, { arrival: call.arrival, overtaken: call.overtaken }))
+      const { arrival, overtaken, endedMillis, clockMillis } = call
+      if (record) this.close(Object.assign(record, result, { arrival, overtaken, endedMillis, clockMillis }))
       else if (call.kind === CallKind.CANCELLATION) this.push(call)
       this.arrive(entry)
     }
@@ -131,6 +132,7 @@ export class Journal {
     record.outcome = Outcome.COMPLETED
     record.entry = ++this.known
     record.output = output
+    record.endedMillis = undefined // A loaded record has 0.
     this.close(record)
     return true
   }

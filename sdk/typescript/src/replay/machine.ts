@@ -2,7 +2,7 @@
 // docs/internals/protocol.md specifies the rules.
 import { firstDifference } from '../difference.js'
 import { BadSignal, Canceled, Dropped, findCause, messageOf, StepFailed } from '../errors.js'
-import { CallKind, type FunctionRules, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
+import { CallKind, FunctionRules, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
 import { parse } from '../json.js'
 import type { Ending, NewCall } from '../work-stream/messages.js'
 import { bindTrace } from '../tracing.js'
@@ -16,6 +16,7 @@ import { BranchTracker, type Origin } from './branch-tracker.js'
 import { Cancellation } from './cancellation.js'
 import { CollectedErrors } from './collected-errors.js'
 import { Compensations } from './compensations.js'
+import { installClock } from './global-clock.js'
 import {
   type CallRecord,
   deliveryEntry,
@@ -34,6 +35,7 @@ import { type Observer, restoreGlobals } from './observer.js'
 import { Outbox } from './outbox.js'
 import { PossibleRepeats } from './possible-repeats.js'
 import { hasLost, inheritRaces, isWronglyClaimed, mayHaveLost, mayLoseAgain, noteWait, observeRaces } from './races.js'
+import { RecordedClock } from './recorded-clock.js'
 import { againSuffix, causesWork, type Code, defaultsName, isAgentEnd, Records } from './records.js'
 import { Rejections } from './rejections.js'
 import { refusedJoin, RepeatedCalls } from './repeated-calls.js'
@@ -55,9 +57,9 @@ const turnsPerSlice = 500
 
 /**
  * The reason why a run cannot continue. After a mismatch, another worker's code may fit the records. After a
- * rejected signal, the function is replayed without that signal.
+ * rejected signal, the function is replayed without that signal. A reload replays it with the server's records.
  */
-export type FaultKind = 'bug' | 'mismatch' | 'rejected signal'
+export type FaultKind = 'bug' | 'mismatch' | 'rejected signal' | 'reload'
 
 export interface MachineConfig extends Code {
   /** The function's name. */
@@ -72,6 +74,8 @@ export interface MachineConfig extends Code {
   strict: boolean
   /** The rules that apply to this execution. */
   rules: FunctionRules
+  /** In a forward-only execution: the time before the first result, if the server has stored it. */
+  beganMillis?: bigint | undefined
   /** Remember the calls, so that two runs can be compared. */
   trace?: boolean
   /** Called if code continues between two runs, because it has awaited an ordinary promise. */
@@ -96,6 +100,9 @@ export class Machine {
   readonly matcher: Matcher
   readonly records: Records
   readonly outbox: Outbox
+  /** The execution has the rules V0_6, whatever its code declares. Only such an execution has a clock. */
+  readonly forwardOnly: boolean
+  readonly clock: RecordedClock | undefined
   /** The path of the current turn, and the slots that the turn has created. */
   path: Path = { awareOf: 0, lastResult: undefined, badSignal: undefined, lateResults: 0, races: [] }
   created: Slot[] = []
@@ -135,6 +142,8 @@ export class Machine {
   horizon = 0
   /** The number of records, including calls that have not been sent. */
   size: number
+  /** The run has ended, has stalled or was unloaded. */
+  stopped = false
 
   private readonly verifier: Verifier = new Verifier(this)
   private runnable: (() => void)[] = []
@@ -147,7 +156,7 @@ export class Machine {
   private turns = 0
   private scheduled = false
   private converting = false
-  protected stopped = false
+  private pauses = 0
   private repeating = false
   private replays: boolean
   private idle: ((ran: boolean) => void) | undefined
@@ -164,6 +173,11 @@ export class Machine {
     observeRaces()
     restoreGlobals() // The guards must wrap the original methods.
     if (config.strict) installGuards()
+    this.forwardOnly = config.rules === FunctionRules.V0_6
+    if (this.forwardOnly) {
+      installClock()
+      this.clock = new RecordedClock(this)
+    }
     this.journal = new Journal(known)
     this.records = new Records(config, calls, this.journal)
     this.matcher = new Matcher(this.records)
@@ -178,6 +192,11 @@ export class Machine {
     return this.stopped || this.repeating || this.replays
   }
 
+  /** Reports whether run has been called, and the code has not become idle since. */
+  get running(): boolean {
+    return this.idle !== undefined
+  }
+
   /**
    * Runs the code until it ends, stalls, or waits for a result that is not known, and then calls idle.
    * With a horizon, it repeats an earlier run that could deliver results up to that entry.
@@ -188,6 +207,15 @@ export class Machine {
     this.repeating = horizon !== undefined
     this.horizon = horizon ?? this.journal.known
     this.turn()
+  }
+
+  /** Delays the next turn, and therefore the next report, until a promise has resolved. */
+  pauseUntil(promise: Promise<unknown>): void {
+    this.pauses++
+    void promise.then(() => {
+      this.pauses--
+      this.schedule()
+    })
   }
 
   /** Stops the code. Calls that it still makes never end. */
@@ -520,6 +548,7 @@ export class Machine {
   private read(slot: Slot): void {
     this.disown(slot)
     if (!(slot instanceof Call)) return
+    if (holdsSignal(slot.record)) this.clock?.advance(slot.record)
     if (holdsSignal(slot.record)) this.lostSignals.noteRead(slot)
     if (holdsSignal(slot.record) && !slot.failed) {
       this.acceptance.noteRead(slot)
@@ -591,7 +620,7 @@ export class Machine {
 
   private turn(): void {
     const { idle } = this
-    if (!idle || this.scheduled || (this.converting && !this.stopped)) return
+    if (!idle || this.scheduled || ((this.converting || this.pauses > 0) && !this.stopped)) return
     clearTimeout(this.watchdog)
     this.watchdog = undefined
     if (this.rejections.endTurn()) return this.schedule()
@@ -659,6 +688,8 @@ export class Machine {
     if (!record) return false
     const { slot } = record
     this.branches.position = Math.max(this.branches.position, deliveryEntry(record))
+    // A message advances the clock only when it is read, because an unread one can return to the inbox.
+    if (!holdsSignal(record)) this.clock?.advance(record)
     this.arrivals.trackDelivery(record)
     this.branches.beginTurn(slot?.origin)
     if (record.refused) this.stallOnAmbiguity(refusedJoin(record))
@@ -707,7 +738,7 @@ export class Machine {
       if (busy && mayHaveLost(slot) && !isWronglyClaimed(slot)) continue
       if (isEffect(call.kind) || call.kind === CallKind.CALLBACK) {
         if (mayLoseAgain(this)) continue
-        const advice = 'restore the earlier code, or rerun from that call'
+        const advice = `restore the earlier code, or ${this.forwardOnly ? 'cancel the execution' : 'rerun from that call'}`
         this.stall(`the function waits for ${record.ref}, but an earlier run dropped that call; ${advice}`, 'mismatch')
         return true
       }

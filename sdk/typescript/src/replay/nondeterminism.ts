@@ -8,7 +8,7 @@ import { currentBranch } from './branch.js'
 import { bundledLibrary, hasUnknownOwner } from './bundles.js'
 import type { Machine } from './machine.js'
 
-type Source = 'network' | 'random' | 'clock'
+type Source = 'network' | 'random' | 'clock' | 'unrecorded clock'
 type Frame = NodeJS.CallSite
 export type Callable = (...args: never[]) => unknown
 export type Method = [owner: object, name: string, source: Source]
@@ -26,6 +26,8 @@ const problems: Record<Source, (line: string) => string> = {
     'use pawl.random() or pawl.uuid(), or draw it in a step',
   clock: (line) =>
     `reads the system clock at ${line}, and a replay gets another time; use pawl.now(), or read it in a step`,
+  'unrecorded clock': (line) =>
+    `reads an unrecorded clock at ${line}, and a replay gets another time; use Date.now(), or read it in a step`,
 }
 
 /** These packages may use the network, random values and the clock. */
@@ -72,6 +74,7 @@ export function unguardedMethods(): Method[] {
 export function watched(original: Callable, name: string, source: Source): Callable {
   const apply = (target: Callable, self: unknown, args: unknown[]): unknown => {
     const machine = currentBranch()?.machine
+    if (source === 'unrecorded clock' && !machine?.forwardOnly) return Reflect.apply(target, self, args)
     // Standard output can also be a socket, but it has no remote address.
     const applies = machine && (name !== 'write' || (self as net.Socket).remoteAddress)
     const culprit = applies && findCulprit(source, apply, machine)
@@ -99,6 +102,13 @@ export function findCulprit(source: Source, wrapper: Callable, machine: Machine)
   const depth = callers.indexOf(frame)
   if (stackAbove(wrapper, maxFrames).some((caller, i) => isExempt(caller, source, i < depth))) return undefined
   return { frame, certain: !hasUnknownOwner(frame, machine.config.body) }
+}
+
+/** Reports whether the direct caller of a wrapper is a logger, a tracer or an unchecked module. */
+export function isCalledByTelemetry(wrapper: Callable): boolean {
+  return stackAbove(wrapper, 1)
+    .map(fileOf)
+    .some((file) => telemetry.test(file) || isUnchecked(file))
 }
 
 /** Describes the use of a source at a line, and the remedy. */

@@ -87,13 +87,15 @@ export class Observer {
   }
 
   private begin(machine: Machine): boolean {
+    if (machine.forwardOnly) return false // Permanent wrappers cover all sources.
     if (restorers.length > 0 || this.remaining <= 0 || (machine.replaying && !this.options.replays)) return false
     this.remaining--
     for (const [owner, name, source] of unguardedMethods()) {
       wrapMethod(owner, name, (original) => watched(original, name, source))
     }
     if (!this.options.warn) return true
-    for (const [owner, name] of clockMethods()) wrapMethod(owner, name, (original) => this.watchedClock(original))
+    for (const [owner, name] of [[Date, 'now'] as const, ...otherClocks()])
+      wrapMethod(owner, name, (original) => this.watchedClock(original))
     this.watchDate()
     return true
   }
@@ -131,11 +133,11 @@ export class Observer {
   }
 }
 
-function clockMethods(): Method[] {
+/** Returns the clocks other than Date. */
+export function otherClocks(): Method[] {
   const now = (Reflect.get(globalThis, 'Temporal') as { Now?: object } | undefined)?.Now
   const temporal = ['instant', 'zonedDateTimeISO', 'plainDateTimeISO', 'plainDateISO', 'plainTimeISO']
   return [
-    [Date, 'now', 'clock'],
     [performance, 'now', 'clock'],
     [process.hrtime, 'bigint', 'clock'],
     [process, 'hrtime', 'clock'],

@@ -46,11 +46,13 @@ export class RepeatedCalls {
     const needsKey = this.mayBeUnknown && !call.key && !call.interrupted && !isLoaded(record)
     for (const earlier of needsKey ? equal : []) {
       if (!this.isUnknown(earlier) || inDifferentItems(earlier.call.branch, call.branch)) continue
+      const retry = this.machine.forwardOnly
+        ? 'first check that the earlier one has had no effect, and then treat the repeat as separate work'
+        : 'remove the repeat, let the function fail, and run `pawl execution retry`'
       // A recorded child cannot get a key afterwards.
       const remedy = isStepOrTask(call.kind)
         ? `use ${call.name}.options({ key }), with the same key for a retry, or with different keys for separate work`
-        : 'to retry the child, remove the repeat, let the function fail, and run `pawl execution retry`; ' +
-          `for separate work, use ${call.name}.options({ key }) only in the new call`
+        : `to retry the child, ${retry}; for separate work, use ${call.name}.options({ key }) only in the new call`
       return `the strict function calls ${call.name} again with equal arguments, but the outcome of ${earlier.record.ref} is unknown; ${remedy}`
     }
     this.unresolved.set(signature(call), equal.add(slot))

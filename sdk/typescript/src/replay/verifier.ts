@@ -81,7 +81,7 @@ export class Verifier {
       )
     }
     const cleanup = succeeds && this.skipped(cleanups)
-    if (cleanup) return skippedCleanup('returns', cleanup)
+    if (cleanup) return skippedCleanup(this.machine, 'returns', cleanup)
     for (const [i, site] of this.sites.entries()) {
       const reason = this.verifyCall(site, i)
       if (reason) return reason
@@ -199,7 +199,7 @@ export class Verifier {
     if (reply) return changedAnswer('now rejects', reply, 'a reply')
     if (!causesWork(kind)) return undefined
     const cleanup = isEffect(kind) && this.skipped(records.cleanups)
-    if (cleanup) return skippedCleanup(`makes the new call ${ref}`, cleanup)
+    if (cleanup) return skippedCleanup(this.machine, `makes the new call ${ref}`, cleanup)
     const wait = isEffect(kind) && (this.skipped(records.callbacks) ?? (slot.inTool && this.skipped(records.signals)))
     if (wait) return skippedWait(ref, wait)
     const groups = this.groupsOf(slot)
@@ -265,9 +265,10 @@ function skippedWait(ref: string, wait: CallRecord): string {
   )
 }
 
-function skippedCleanup(action: string, record: CallRecord): string {
+function skippedCleanup({ forwardOnly }: Machine, action: string, record: CallRecord): string {
   return (
     `the function ${action} without the recorded call ${record.ref}, which ran just before a stall and may have undone ` +
-    `earlier work; use \`pawl execution cancel --force\` or a rerun, or ${addDropped(record)} if it is safe to continue`
+    `earlier work; use \`pawl execution cancel --force\`${forwardOnly ? '' : ' or a rerun'}, ` +
+    `or ${addDropped(record)} if it is safe to continue`
   )
 }

@@ -20,8 +20,10 @@ export type Feature =
   | 'builds'
   | 'compensation_selection'
   | 'message_order'
+  | 'forward_only'
 
 const descriptions: Partial<Record<Feature, string>> = {
+  forward_only: " functions (pawl.durableFn and the rules '0.6')",
   interaction: ' (requests, entities, callbacks, delays and call options)',
   repairs: ' (repair plans, parked calls, step keys, and the options strict, rules and ifExists)',
 }

@@ -4,13 +4,14 @@ import type { Client } from '../client/client.js'
 import { type Execution, ExecutionFailed } from '../client/execution.js'
 import { toDate } from '../client/info.js'
 import type { Startable } from '../declarations.js'
-import { messageOf, Snooze, Terminal } from '../errors.js'
+import { Failure, messageOf, Snooze, Terminal } from '../errors.js'
 import type { Task } from '../gen/task_pb.js'
 import type { Logger } from '../log.js'
 import { pause } from '../rpc/backoff.js'
 import { PawlError } from '../rpc/error.js'
-import { spec } from '../spec.js'
+import { isForwardOnly, spec } from '../spec.js'
 import type { StepRun } from '../worker/step-run.js'
+import { stalledCalls } from './stalled-calls.js'
 
 /** Keeps an exploration within a few minutes. */
 const defaultMaxRuns = 1000
@@ -29,7 +30,9 @@ const timerMarginMillis = 2000
 
 /** The name of a fault is its kind followed by the reference name of a call. */
 const faultKinds = ['crash after', 'cancel during', 'fail before', 'fail after'] as const
-type FaultKind = (typeof faultKinds)[number] | 'timeout during' | 'retry after'
+/** In a forward-only execution, a step has its effect and then fails until it stalls. It is then retried or canceled. */
+type OutageKind = 'retry stalled' | 'cancel stalled'
+type FaultKind = (typeof faultKinds)[number] | 'timeout during' | 'retry after' | OutageKind
 
 /** The result of one run of explore. */
 export interface Outcome<Out> {
@@ -61,7 +64,7 @@ export interface ExploreOptions<Out> {
   maxRuns?: number
   /** Runs only this sequence. Copy it from the message of a failed test. */
   faults?: readonly string[]
-  /** Adds the timeouts and retries, which a strict function always gets. */
+  /** Adds the timeouts and retries, which a strict or forward-only function always gets. */
   allFaults?: boolean
 }
 
@@ -181,6 +184,8 @@ export class Injector<Out> {
   readonly shortWaits = new Set<string>()
   /** The outcomes of the attempts that wait for a timer, by task id. */
   private readonly delayed = new Map<string, Promise<unknown>>()
+  /** The calls that keep failing, by idempotency key and reference name. */
+  private readonly outages = new Map<string, OutageKind>()
   /** The number of times that the run has resumed parked calls. */
   private resumes = 0
   /** A "retry after" fault has failed a step, and the execution has not been retried yet. */
@@ -233,6 +238,7 @@ export class Injector<Out> {
 
   /** Reports whether the execution has failed, and can be retried without a confirmation. */
   async canRetry(): Promise<boolean> {
+    if (isForwardOnly(this.harness.target[spec])) return false
     const execution = await this.root
     try {
       return (await execution?.get())?.status === 'FAILED' && !(await execution?.planRetry())?.needsConfirmation
@@ -245,7 +251,8 @@ export class Injector<Out> {
 
   /** Runs one attempt with its fault. crash kills the worker of the attempt. */
   async runStep(step: StepRun, body: () => unknown, crash: () => void): Promise<unknown> {
-    const { taskId, ref } = step.task
+    const { taskId, ref, idempotencyKey } = step.task
+    if (this.outages.has(`${idempotencyKey} ${ref}`)) throw outageError()
     const delayed = this.delayed.get(taskId)
     if (this.delayed.delete(taskId)) return delayed
     let kind: FaultKind | undefined
@@ -254,6 +261,8 @@ export class Injector<Out> {
       const { task } = await this.harness.client.api.tasks.get({ taskId })
       const delay = task?.compensation ? undefined : await this.timeUntilTimer(step)
       const kinds: FaultKind[] = task?.compensation ? ['crash after'] : [...faultKinds, 'retry after']
+      if (step.forwardOnly) kinds.push('retry stalled')
+      if (step.forwardOnly && !task?.compensation) kinds.push('cancel stalled')
       kind = this.visit(ref, (delay ?? 0) < shortTimerMillis ? kinds : [...kinds, 'timeout during'])
       if (this.tries > 0) await pause(this.jitter(ref, kind !== undefined))
       this.retryDue ||= kind === 'retry after'
@@ -265,6 +274,10 @@ export class Injector<Out> {
         // The cluster skips no time while a task is leased, so the attempt gives up its lease until after the timer.
         this.delayed.set(taskId, outcome)
         throw new Snooze((delay ?? 0) + timerMarginMillis)
+      }
+      if (kind === 'retry stalled' || kind === 'cancel stalled') {
+        this.outages.set(`${idempotencyKey} ${ref}`, kind)
+        throw outageError()
       }
       throw new Terminal('explore has injected this failure', { type: 'InjectedFault' })
     } finally {
@@ -314,6 +327,26 @@ export class Injector<Out> {
       if (key) this.harness.keyed.push(id)
   }
 
+  /** Acts as the operator of a stalled forward-only call, once for each injected fault. It reports whether it did. */
+  private async resolveStall(id: string): Promise<boolean> {
+    if (this.resumes >= this.injected.length) return false
+    const [stall] = await stalledCalls(this.harness.client, id)
+    if (!stall) return false
+    this.resumes++
+    const { executionId, call, idempotencyKey, actions } = stall
+    const outage = `${idempotencyKey} ${call}`
+    if (this.outages.get(outage) === 'cancel stalled') {
+      this.outages.set(outage, 'retry stalled')
+      this.resumes-- // A shielded call still needs its retry.
+      await this.cancel()
+    } else {
+      this.outages.delete(outage)
+      const resolution = actions.includes('again') ? 'again' : { error: '' }
+      await this.harness.client.execution(executionId).resolve(call, resolution).catch(ignoreEnded)
+    }
+    return true
+  }
+
   /** Resumes the parked calls once for each injected fault, and reports whether it did. */
   private async resumeParked(tasks: Task[]): Promise<boolean> {
     const parked = tasks.filter((task) => task.parked && !task.mayRepeat)
@@ -358,6 +391,7 @@ export class Injector<Out> {
     while (performance.now() < deadline) {
       const now = await this.harness.skip(delay)
       delay = 0
+      if (await this.resolveStall(id)) continue
       const tasks = await this.openTasks(id)
       if ((await this.resumeParked(tasks)) || (await this.visitWaits(tasks))) continue
       const family = [id, ...tasks.flatMap((task) => task.childId || [])]
@@ -414,6 +448,10 @@ export class Injector<Out> {
   private async cancel(): Promise<void> {
     await (await this.root)?.cancel({ reason: 'explore has injected this cancellation' }).catch(ignoreEnded)
   }
+}
+
+function outageError(): Failure {
+  return new Failure('explore has injected this outage', { type: 'InjectedFault' })
 }
 
 /** Rethrows the error of a request, unless its execution has already ended. */

@@ -3,6 +3,7 @@ import type {
   CallNote_Kind,
   ContinueFunction_Compensations,
   FunctionRules,
+  FunctionSettings,
   InlineCaller,
   NewCall as WireCall,
   RecordedCall,
@@ -55,7 +56,11 @@ export interface StepRegistration {
   defaults?: EncodedDefaults
 }
 
+export type EncodedSettings = Omit<FunctionSettings, '$typeName' | '$unknown'>
+
 export interface FunctionRegistration {
+  /** Set if and only if the function is forward-only. */
+  settings?: EncodedSettings | undefined
   strict?: boolean | undefined
   messageOrder?: 'arrival' | 'code' | undefined
   name: string
@@ -101,6 +106,8 @@ export interface Task extends TraceContext {
   step: boolean
   /** Set for a queued attempt of an inline step. Its input does not contain the arguments. */
   inline?: boolean | undefined
+  /** The rules of the execution, if it has selected them. */
+  rules?: FunctionRules | undefined
   /** In hex. */
   valueSeed?: string | undefined
   compensatedKey?: string | undefined
@@ -146,6 +153,7 @@ export interface Advance {
   rules?: FunctionRules | undefined
   strict?: boolean | undefined
   codeOrder?: boolean | undefined
+  clockMillis?: bigint | undefined
   ending?: Ending | undefined
 }
 
@@ -196,6 +204,7 @@ export interface Page {
   entries: number
   calls: RecordedCall[]
   next: number
+  beganMillis?: bigint | undefined
   rules?: FunctionRules | undefined
   codeOrder?: boolean | undefined
   /** Set on the first page that an inline step reads. */

@@ -22,13 +22,15 @@ export function packCommand(command: Command) {
     rules,
     strict,
     codeOrder,
+    command.advance.clockMillis,
   ] as const
 }
 
 export function unpackCommand(packed: PackedCommand): Command {
   if (typeof packed === 'number') return { type: 'release', handle: packed, verdict: undefined }
   if ('type' in packed) return packed
-  const [handle, known, step, output = '', calls, lists, partial, ending, rules, strict, codeOrder] = packed
+  const [handle, known, step, output = '', calls, lists, partial, ending, rules, strict, codeOrder, clockMillis] =
+    packed
   const [drops, interrupts, notes] = lists ?? [[], [], []]
   const done = step === undefined ? undefined : { handle: step, output }
   return {
@@ -46,6 +48,7 @@ export function unpackCommand(packed: PackedCommand): Command {
       rules,
       strict,
       codeOrder,
+      clockMillis,
     },
   }
 }
@@ -93,6 +96,7 @@ function packTask(task: Task) {
     task.secrets,
     task.traceparent,
     task.tracestate,
+    task.rules,
   ] as const
 }
 
@@ -119,6 +123,7 @@ function unpackTask(packed: ReturnType<typeof packTask>): Task & Record<keyof Ta
     secrets: packed[17],
     traceparent: packed[18],
     tracestate: packed[19],
+    rules: packed[20],
   }
 }
 

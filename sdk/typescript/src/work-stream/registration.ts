@@ -18,7 +18,8 @@ export async function sendRegistration(
   registration: Registration,
   options: CallOptions,
 ): Promise<Declaration[]> {
-  for (const { messageOrder } of registration.functions) {
+  for (const { messageOrder, settings } of registration.functions) {
+    if (settings) await requireFeature(connection, 'forward_only', options)
     if (messageOrder) await requireFeature(connection, messageOrder === 'code' ? 'message_order' : 'repairs', options)
   }
   if (registration.build) return registerBuild(connection, registration, options)
@@ -59,9 +60,19 @@ function stepMessage({ name, defaults }: StepRegistration) {
 }
 
 function functionMessage(target: FunctionRegistration) {
-  const { name, version, triggers, entity, strict, tool = noTool } = target
+  const { name, version, triggers, entity, strict, settings, tool = noTool } = target
   const requests = target.requests?.map((request) => ({ ...request, tool: request.tool ?? noTool }))
-  return { name, version, protocol, entity, strict, requests, tool, triggers: triggers && { triggers: [...triggers] } }
+  const rules = { strict, forwardOnly: settings !== undefined, settings }
+  return {
+    name,
+    version,
+    protocol,
+    entity,
+    ...rules,
+    requests,
+    tool,
+    triggers: triggers && { triggers: [...triggers] },
+  }
 }
 
 async function registerSteps(connection: Connection, steps: StepRegistration[], domain: string, options: CallOptions) {

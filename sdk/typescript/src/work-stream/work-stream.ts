@@ -1,6 +1,6 @@
 import { create, type MessageInitShape, toBinary } from '@bufbuild/protobuf'
 import type { ErrorDetail } from '../gen/common_pb.js'
-import type { AdvanceResult } from '../gen/function_pb.js'
+import { type AdvanceResult, FunctionRules } from '../gen/function_pb.js'
 import type { LeasedTask } from '../gen/task_pb.js'
 import { type ReportResult, ReportSchema, type WorkRequestSchema, type WorkResponse } from '../gen/worker_pb.js'
 import { Backoff } from '../rpc/backoff.js'
@@ -61,6 +61,8 @@ interface Lease {
   timeoutMillis: number
   /** This thread has returned the task. */
   returned: boolean
+  /** The task belongs to a forward-only execution. */
+  forwardOnly: boolean
   /** The function of a local step. */
   caller: Lease | undefined
   /** An advance or a read is unanswered. */
@@ -339,6 +341,7 @@ export class WorkStream {
       rules,
       strict,
       codeOrder,
+      clockMillis: advance.clockMillis,
       then: ending,
     }
     this.report(lease, { case: 'advance', value }, bytes).done = step
@@ -350,6 +353,7 @@ export class WorkStream {
     this.listed++
     const held = this.hold(task, performance.now())
     held.timeoutMillis = this.timeouts.get(task.type) ?? Infinity
+    held.forwardOnly = task.rules === FunctionRules.V0_6
     this.dispatched.set(task.taskId, held)
     this.events.push({ type: 'task', task: taskOf(task, held.handle) })
   }
@@ -372,6 +376,7 @@ export class WorkStream {
       since,
       timeoutMillis: Infinity,
       returned: false,
+      forwardOnly: caller?.forwardOnly ?? false,
       caller,
       requesting: false,
       known: 0,
@@ -446,8 +451,8 @@ export class WorkStream {
     } else if (advance) {
       this.advanced(report, advance)
     } else {
-      const { entries = 0, calls = [], next = 0, caller, rules, codeOrder } = journal ?? {}
-      this.events.push({ type: 'page', handle, page: { entries, calls, next, caller, rules, codeOrder } })
+      const { entries = 0, calls = [], next = 0, caller, rules, beganMillis, codeOrder } = journal ?? {}
+      this.events.push({ type: 'page', handle, page: { entries, calls, next, caller, rules, beganMillis, codeOrder } })
     }
   }
 
@@ -478,7 +483,8 @@ export class WorkStream {
       })
       if (!stale && error.code !== 'permission_denied') {
         // Without an acceptable verdict, the task would be dispatched again and again.
-        this.report(lease, { case: 'fail', value: { reason: `output refused: ${error.message}`, terminal: true } }, 0)
+        const kind = lease.forwardOnly ? { codeMismatch: true, unusableResult: true } : { terminal: true }
+        this.report(lease, { case: 'fail', value: { reason: `output refused: ${error.message}`, ...kind } }, 0)
         return
       }
     }
@@ -573,6 +579,7 @@ function taskOf(task: LeasedTask, handle: number): Task {
     replay: task.replay,
     step: task.step,
     inline: task.inline,
+    rules: task.rules,
     valueSeed: Buffer.from(task.valueSeed).toString('hex'),
     compensatedKey: task.compensatedKey,
     context: task.context,

@@ -1,9 +1,9 @@
 import type { CallbackHandle } from '../callback.js'
-import { Terminal } from '../errors.js'
 import { TaskService } from '../gen/task_pb.js'
 import { Backoff, pause } from '../rpc/backoff.js'
 import type { Connection } from '../rpc/connection.js'
 import { PawlError } from '../rpc/error.js'
+import { classicTerminal } from '../terminal-errors.js'
 import type { Task } from '../work-stream/messages.js'
 
 /** A request with an unknown outcome is safe to repeat, but may use one of the callback's 100 tokens. */
@@ -33,7 +33,8 @@ export class CallbackUrls {
   /** Throws if the result of the step is one of its URLs, which would be unusable after masking. */
   checkResult(result: unknown): void {
     if (!this.issued.includes(result instanceof URL ? result.href : (result as string))) return
-    throw new Terminal(
+    throw classicTerminal(
+      'park',
       'the step returns a callback URL, but Pawl never stores its token; pass the handle to the step that sends the URL',
     )
   }
@@ -54,7 +55,7 @@ export class CallbackUrls {
         return url
       } catch (error) {
         if (!(error instanceof PawlError)) throw error
-        if (error.code === 'not_found') throw new Terminal(`pawl.callbackUrl: ${error.message}`)
+        if (error.code === 'not_found') throw classicTerminal('retry', `pawl.callbackUrl: ${error.message}`)
         if (!error.temporary || requests === maxRequests) throw error
       }
       await pause(backoff.next(), signal)

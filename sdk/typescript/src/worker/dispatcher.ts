@@ -1,4 +1,5 @@
 import type { Activation } from '../activation.js'
+import { systemTime } from '../replay/recorded-clock.js'
 import type { Claims } from '../work-stream/claims.js'
 import {
   type Command,
@@ -113,7 +114,7 @@ export class Dispatcher {
   }
 
   /** Returns the local time plus the time that a test cluster has skipped. */
-  readonly now = (): number => Date.now() + this.skippedMillis
+  readonly now = (): number => systemTime() + this.skippedMillis
 
   /** No slot is in use. A waiting function uses none. */
   get idle(): boolean {

@@ -1,13 +1,13 @@
-import { Activation } from '../activation.js'
+import { Activation, type History } from '../activation.js'
 import { describeError, traceOf, withTraceOf } from '../errors.js'
-import { CallKind, type FunctionRules, type RecordedCall, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
+import { CallKind, FunctionRules, type RecordedCall, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
 import { type Advance, handBack, type Page, type RunEvent, type Task, type Verdict } from '../work-stream/messages.js'
 import type { CallRecord } from '../replay/journal.js'
 import { difference } from '../replay/machine.js'
 import { entityRef } from '../replay/records.js'
 import { PawlError } from '../rpc/error.js'
 import { type Feature, requireFeature } from '../rpc/features.js'
-import { rulesOf, type Spec } from '../spec.js'
+import { isForwardOnly, rulesOf, type Spec } from '../spec.js'
 import type { Dispatcher } from './dispatcher.js'
 import type { StepRun } from './step-run.js'
 
@@ -42,6 +42,7 @@ interface Reading {
   aboveEntry: number
   known?: number
   rules?: FunctionRules | undefined
+  beganMillis?: bigint | undefined
   calls: RecordedCall[]
 }
 
@@ -226,6 +227,7 @@ export class FunctionRun {
   /** Sends the registrations and notes of a run that cannot continue, and then gives up the lease. */
   private handleFault(code: Activation, reason: string): void {
     if (code.outbox.pending) return this.send(code, false)
+    if (code.faultKind === 'reload') return this.close(handBack)
     if (code.faultKind !== 'rejected signal') return this.stall(reason, code.faultKind === 'mismatch', code.faultError)
     this.dispatcher.warn(`execution ${this.task.executionId}: ${withTraceOf(reason, code.faultError)}`)
     this.close(handBack)
@@ -284,8 +286,9 @@ export class FunctionRun {
     // A result that has arrived since the last run is not known to the code.
     const advance = outbox.take(code.horizon, done && { handle: done.step.task.handle, output: done.output })
     advance.partial ||= code.arrivals.holding
-    advance.strict = strict
-    advance.rules = rulesOf(this.target)
+    advance.strict = code.config.strict
+    advance.rules = code.reportsForwardOnly ? FunctionRules.V0_6 : rulesOf(this.target)
+    advance.clockMillis = code.clock?.takeForReport()
     advance.codeOrder = this.target.messageOrder === 'code'
     for (const { inline, name, domain } of advance.calls) {
       if (!inline || domain || dispatcher.catalog.queues.has(name)) continue
@@ -359,6 +362,7 @@ export class FunctionRun {
         retry: 0,
         replay: false,
         step: true,
+        rules: this.code?.config.rules,
         traceparent,
         tracestate,
         context,
@@ -391,12 +395,13 @@ export class FunctionRun {
     this.dispatcher.send({ type: 'read', handle: this.task.handle, from, aboveEntry })
   }
 
-  private receivePage({ entries, calls, next, rules, codeOrder }: Page): void {
+  private receivePage({ entries, calls, next, rules, beganMillis, codeOrder }: Page): void {
     const { reading, code, earlier } = this
     if (!reading) return
     const known = (reading.known ??= entries)
     this.reported = Math.max(this.reported, entries)
     reading.rules ||= rules
+    reading.beganMillis ||= beganMillis
     for (const call of calls) reading.calls.push(call)
     if (next !== 0) {
       return this.dispatcher.send({
@@ -413,11 +418,19 @@ export class FunctionRun {
     } else if (earlier && (reading.calls.length < earlier.size || known < earlier.journal.known)) {
       this.close(handBack) // The node lags behind this worker's reports. It has them all at the next lease.
     } else {
-      this.load(reading.calls, known, reading.rules, codeOrder)
+      this.load(reading.calls, known, { rules: reading.rules, beganMillis: reading.beganMillis, codeOrder })
     }
   }
 
-  private load(calls: CallRecord[], known: number, rules?: FunctionRules, codeOrder?: boolean): void {
+  private load(
+    calls: CallRecord[],
+    known: number,
+    stored: Pick<History, 'rules' | 'beganMillis' | 'codeOrder'> = {},
+  ): void {
+    const { beganMillis, codeOrder } = stored
+    // Classic code still selects among the classic rules in a round that has no records.
+    const followsLease = this.task.rules === FunctionRules.V0_6 || isForwardOnly(this.target)
+    const rules = stored.rules || (followsLease ? this.task.rules : undefined)
     const { catalog, options, warn, now } = this.dispatcher
     const { executionId, input, valueSeed, context } = this.task
     const { earlier } = this
@@ -426,7 +439,18 @@ export class FunctionRun {
     const { checkReplay: trace, observer } = options.hooks
     const { declares, declaresStrict } = catalog
     const config = { declares, declaresStrict, changed: earlier ? undefined : changed, trace, now, wake: this.wake }
-    const history = { executionId, input, calls, known, rules, codeOrder, valueSeed, context, traceContext: this.task }
+    const history = {
+      executionId,
+      input,
+      calls,
+      known,
+      rules,
+      beganMillis,
+      codeOrder,
+      valueSeed,
+      context,
+      traceContext: this.task,
+    }
     const code = (this.code = new Activation(this.target, history, { ...config, observer }, options.logger))
     if (!earlier) return
     // Replay up to the point at which the earlier run was unloaded, and compare the two runs.

@@ -12,6 +12,8 @@ import {
   Terminal,
   traceOf,
 } from '../errors.js'
+import { FunctionRules } from '../gen/function_pb.js'
+import { recoveryOf } from '../terminal-errors.js'
 import { handBack, type Task, type Verdict } from '../work-stream/messages.js'
 import type { Logger } from '../log.js'
 import { decode, encode, PayloadTooLarge } from '../payload.js'
@@ -112,6 +114,11 @@ export class StepRun extends StepScope {
   /** The worker's clock, which includes skipped time. */
   get now(): () => number {
     return this.dispatcher.now
+  }
+
+  /** Reports whether a forward-only execution has called the step. */
+  get forwardOnly(): boolean {
+    return this.task.rules === FunctionRules.V0_6
   }
 
   get resources(): ReadonlyMap<object, unknown> {
@@ -261,8 +268,9 @@ export class StepRun extends StepScope {
 
   /** stage is "input" or "output" if that payload does not fit, and empty if the body has thrown. */
   private failedAt(stage: string, error: unknown): Verdict {
-    const returned = stage === 'output' || findCause(error, CodeMismatch) !== undefined
-    if (stage && this.target.inline && error instanceof PayloadTooLarge) {
+    const parks = this.forwardOnly && recoveryOf(error) === 'park'
+    const returned = parks || stage === 'output' || findCause(error, CodeMismatch) !== undefined
+    if (stage && !this.forwardOnly && this.target.inline && error instanceof PayloadTooLarge) {
       return this.failed(
         new Terminal(`result of ${this.target.name}: ${error.message}`, { type: 'TooLarge' }),
         returned,
@@ -284,6 +292,7 @@ export class StepRun extends StepScope {
     if (snooze) return { case: 'progress', value: { callbackSeconds: snooze.seconds } }
     if ((this.interrupted && !returned) || this.lost) return handBack
     const terminal = findCause(error, Terminal) !== undefined
+    const retries = this.forwardOnly && recoveryOf(error) === 'retry'
     if (this.expired && !terminal) {
       if (this.lastCheckpoint !== (this.task.checkpoint ?? '')) return handBack
       const problem = 'the step did not finish within its serverless invocation'
@@ -298,7 +307,11 @@ export class StepRun extends StepScope {
       this.dispatcher.warn(`step ${type} failed in execution ${executionId}, attempt ${retry + 1}: ${details}`)
     const minified = minifiedTypeWarning(error)
     if (minified) this.dispatcher.warn(`step ${type}: ${minified}`)
-    const value = { reason: this.mask(reasonOf(error)), terminal, output: this.mask(describeError(error)) }
+    const value = {
+      reason: this.mask(reasonOf(error)),
+      terminal: terminal && !retries,
+      output: this.mask(describeError(error)),
+    }
     return { case: 'fail', value: { ...value, retryAfterMillis: BigInt(retryAfter?.millis ?? 0) } }
   }
 
