@@ -39,7 +39,7 @@ type Leased struct {
 	Index          uint64       // of the entry that gave it
 	// Replay is set for a function that has recorded calls.
 	Replay bool
-	// Rules are those of a function's execution, unless its first report selects them.
+	// Rules are those of a function's execution, unless its first report selects them. A call has only Rules06.
 	Rules FunctionRules
 	// Step is set for a task of type $step, whose output follows the payload convention of the SDKs.
 	Step bool

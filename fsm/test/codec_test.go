@@ -141,7 +141,10 @@ func everyCommand() []*command.Command {
 		&command.Command{Body: &command.AdvanceFunction{Task: task, Lease: 7, Protocol: 2, Rules: command.Rules04, CodeOrder: true}},
 		&command.Command{Body: registerToolF()}, &command.Command{Body: &command.StartExecution{Name: "f", Tool: &someToolCall}}, &command.Command{Body: &command.CancelExecution{Exec: id, Tool: "f"}},
 		&command.Command{Body: &command.CompensateExecution{Exec: id, Build: "shop/1", DiscardEarlierRounds: true, Undo: []uint32{3, flow.MaxCompensationNumber}}},
-		&command.Command{Body: &command.CompensateExecution{Exec: id, Run: []uint32{2, 5}, Dismiss: []uint32{3}}})
+		&command.Command{Body: &command.CompensateExecution{Exec: id, Run: []uint32{2, 5}, Dismiss: []uint32{3}}},
+		&command.Command{Body: &command.ResolveCall{Exec: id, Ref: "pay", Action: command.ResolveResult, Result: []byte(`{}`)}},
+		&command.Command{Body: &command.ResolveCall{Exec: id, Serial: 2, Action: command.ResolveError, Error: "closed"}},
+		&command.Command{Body: &command.AdvanceFunction{Task: task, Lease: 7, Protocol: 2, Rules: command.Rules06, Strict: true, Clock: 5, Calls: []command.Call{raising(localStep("a"))}}})
 }
 
 var referenceKey = &command.ReferenceKey{Name: "enc:k", Value: "key"}

@@ -23,7 +23,8 @@ type stepBench struct {
 	keeper view.Keeper
 
 	entries, logBytes int
-	strict            bool // functions report like a strict function of a current SDK
+	strict            bool                  // functions report like a strict function of a current SDK
+	rules             command.FunctionRules // of a strict function; the default is Rules04
 }
 
 const benchWidth, benchSteps = 64, 20
@@ -116,7 +117,7 @@ func (b *stepBench) runFunctions(refs []string, payload []byte) {
 				c.Calls[0].Branch.Known, c.Calls[0].Strict = b.strict, b.strict
 			}
 			if b.strict {
-				c.Protocol, c.Rules, c.Strict = command.FunctionProtocol, command.Rules04, true
+				c.Protocol, c.Rules, c.Strict = command.FunctionProtocol, cmp.Or(b.rules, command.Rules04), true
 			}
 			e.Commands = append(e.Commands, &command.Command{Body: c})
 		}

@@ -221,6 +221,9 @@ func (c *chaos) advance() command.Body {
 	if c.a.Since(command.FunctionSagas) && (e.Function.Pinned || state.Splitmix64(e.ID.Hi^e.ID.Lo)%3 > 0) == (c.r.IntN(12) > 0) {
 		c.useProtocol2(e, b)
 	}
+	if e.ForwardOnly() {
+		c.useForwardRules(e, b)
+	}
 	return b
 }
 

@@ -25,6 +25,9 @@ func TestRandomHistories(t *testing.T) {
 	for i := range runs {
 		history(t, first+i, met)
 	}
+	for i := range runs / 25 { // Only forward-only functions accept ResolveCall.
+		forwardHistory(t, first+i, met)
+	}
 	t.Logf("%d runs: done %v, refused %v, ended %v", runs, met.done, met.refused, met.ended)
 	if runs < 100 {
 		return

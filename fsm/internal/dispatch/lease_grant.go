@@ -101,7 +101,7 @@ func othersWait(s *state.State, t *state.Task) bool {
 }
 
 func leasedRules(e *state.Execution, t *state.Task) command.FunctionRules {
-	if !e.IsFunctionTask(t) {
+	if !e.IsFunctionTask(t) && !e.ForwardOnly() {
 		return command.RulesUnspecified
 	}
 	return e.Function.Rules

@@ -222,7 +222,7 @@ func (x *Explainer) Notes(e *state.Execution) {
 	}
 	x.keptSignals(e)
 	if e.ForwardOnly() {
-		x.forwardNotes(e)
+		x.ForwardNotes(e)
 	} else {
 		x.unknownOutcomes(e)
 	}

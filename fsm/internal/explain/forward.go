@@ -86,7 +86,7 @@ func (x *Explainer) retryAdvice(e *state.Execution, t *state.Task, m *Remedy) (t
 	}
 	switch {
 	case e.IsFunctionTask(t) && e.Canceled() && !e.Stopping():
-		return command.Join(text, " The cancellation needs the code too; `pawl execution cancel ", id, " --force` compensates without it.")
+		return command.Join(text, " The cancellation needs the code too. To compensate without it, run `pawl execution cancel ", id, " --force`.")
 	case t.IsParkedCall() && e.IsCompensation(t):
 		return command.Join(text, " Older compensations wait for it. To give it up, run ", m.commandLine(e, command.ResolveError), ".")
 	case t.IsParkedCall():
@@ -109,9 +109,11 @@ func (x *Explainer) decisionAdvice(e *state.Execution, t *state.Task, m *Remedy)
 	if child := x.S.TaskAt(e, t.RetriedOf).Child; !child.IsZero() {
 		text = command.Join("See `pawl execution why ", child.String(), "`.")
 	}
-	text = command.Join(text, " If the work is done, run ", m.commandLine(e, command.ResolveResult), ".")
+	if slices.Contains(m.Actions, command.ResolveResult) {
+		text = command.Join(text, " If the work is done, run ", m.commandLine(e, command.ResolveResult), ".")
+	}
 	if slices.Contains(m.Actions, command.ResolveAgain) && !function.HasUnreplaceableChild(x.S, e, t) {
-		text = command.Join(text, " If it is not, run ", m.commandLine(e, command.ResolveAgain), ".")
+		text = command.Join(text, " If it must still be done, run ", m.commandLine(e, command.ResolveAgain), ".")
 	}
 	return command.Join(text, " To give it up, run ", m.commandLine(e, command.ResolveError), ".")
 }
@@ -123,7 +125,7 @@ func (x *Explainer) repeatAdvice(e *state.Execution, t *state.Task, m *Remedy) s
 	if earlier.Outcome == effects.OutcomeUnknown {
 		return command.Join(text, "whose outcome is unknown. ", verdictAdvice(e, x.verdictRemedy(e, earlier)))
 	}
-	return command.Join(text, "which has had its effect. If it is the same work, run ", m.commandLine(e, command.ResolveResult),
+	return command.Join(text, "which has had an effect. If it is the same work, run ", m.commandLine(e, command.ResolveResult),
 		". If it must have a second effect, run ", m.commandLine(e, command.ResolveNewWork), ".")
 }
 
@@ -150,8 +152,9 @@ func verdictAdvice(e *state.Execution, m *Remedy) (text string) {
 	return text
 }
 
-// forwardNotes adds the remaining effects and the unknown outcomes of a forward-only execution.
-func (x *Explainer) forwardNotes(e *state.Execution) {
+// ForwardNotes adds the remaining effects and the unknown outcomes of a forward-only execution.
+func (x *Explainer) ForwardNotes(e *state.Execution) {
+	x.at, x.ref = types.TaskID{Exec: e.ID}, ""
 	if e.Status.Terminal() && e.Status != types.Completed {
 		text, refs := function.DescribeEffects(x.S, e)
 		x.add(Reason{Kind: WhyRemainingEffects, Count: len(refs), Names: refs, Text: command.Join("The execution cannot run again; ", text, ".")})

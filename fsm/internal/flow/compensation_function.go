@@ -51,9 +51,17 @@ func RecordDeclaredCompensation(s *state.State, e *state.Execution, t *state.Tas
 		DropCallCompensation(s, e, other)
 	}
 	AddCallCompensation(s, e, t, state.CompensationCall{
-		Name: f.Call.CompensatedBy, Digest: f.Call.Digest, Source: f.ID.Serial, Key: dispatch.IdempotencyKey(s, t).String(), Domain: f.Call.Options().Domain,
+		Name: f.Call.CompensatedBy, Digest: f.Call.Digest, Source: f.ID.Serial, Key: EffectKey(s, t), Domain: f.Call.Options().Domain,
 		Own: f.Call.OwnCompensation,
 	})
+}
+
+// EffectKey returns the idempotency key under which the call of t has had its effect.
+func EffectKey(s *state.State, t *state.Task) string {
+	if o := s.CallOf(t).Call.Optional; o != nil && o.Forward.EarlierKey != "" {
+		return o.Forward.EarlierKey
+	}
+	return dispatch.IdempotencyKey(s, t).String()
 }
 
 // CallsSharingKey returns the calls that have the idempotency key of f, oldest first and including f. There are several

@@ -5,7 +5,6 @@ import (
 
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
-	"github.com/pawlhq/pawl/fsm/internal/dispatch"
 	"github.com/pawlhq/pawl/fsm/internal/effects"
 	"github.com/pawlhq/pawl/fsm/internal/flow"
 	"github.com/pawlhq/pawl/fsm/internal/state"
@@ -57,7 +56,7 @@ func effectOf(s *state.State, e *state.Execution, f *state.Fragment, undone map[
 	}
 	t, x := s.NewestAttempt(e, f), f.Call.Options().Forward
 	switch d := flow.DispatchFacts(s, e, t); {
-	case x.Verdict == command.ResolveNotHappened, len(undone) > 0 && undone[dispatch.IdempotencyKey(s, t).String()]:
+	case x.Verdict == command.ResolveNotHappened, len(undone) > 0 && undone[flow.EffectKey(s, t)]:
 	case t.Status == types.TaskStatusCompleted, x.Verdict == command.ResolveHappened:
 		return effects.OutcomeCompleted
 	case !command.IsStepKind(f.Call.Kind):

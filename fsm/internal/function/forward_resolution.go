@@ -19,7 +19,7 @@ import (
 // Resolutions returns the decisions that ResolveCall accepts for the newest attempt of a forward-only function's call.
 func Resolutions(s *state.State, e *state.Execution, t *state.Task) []command.Resolution {
 	c, list := &s.CallOf(t).Call, []command.Resolution{command.ResolveResult, command.ResolveError}
-	switch o := c.Options(); {
+	switch {
 	case !c.Kind.HasEffect():
 		return nil
 	case e.Over(t):
@@ -31,10 +31,16 @@ func Resolutions(s *state.State, e *state.Execution, t *state.Task) []command.Re
 			return append(list, command.ResolveNewWork)
 		}
 		return list
-	case HasUnreplaceableChild(s, e, t) && (o.Key == "" || o.Conflict != command.ConflictJoin):
+	case HasUnreplaceableChild(s, e, t) && !joinsByKey(c):
 		return list
+	case joinsByKey(c) && !HasUnreplaceableChild(s, e, t): // Another caller would not see a supplied result, and would do the work.
+		list = []command.Resolution{command.ResolveError}
 	}
 	return append(list, command.ResolveAgain)
+}
+
+func joinsByKey(c *state.CallInfo) bool {
+	return (c.Kind == def.CallChild || c.Kind == def.CallStart) && c.Options().Key != "" && c.Options().Conflict == command.ConflictJoin
 }
 
 // HasUnreplaceableChild reports whether the call of t is parked after a child that may have left an effect.
@@ -173,6 +179,8 @@ func callCondition(s *state.State, e *state.Execution, t *state.Task) string {
 		return "its child may have left effects, which another child would repeat"
 	case len(Resolutions(s, e, t)) == 0:
 		return "it is still running"
+	case joinsByKey(c):
+		return "no execution with its key has done the work"
 	}
 	return "the code still waits for its outcome"
 }
@@ -190,6 +198,9 @@ func ResolvedResultCheck(s *state.State, c *command.ResolveCall) (registry.Schem
 func resolveOpenCall(s *state.State, r *state.Run, t *state.Task, action command.Resolution, result state.Data, message string) {
 	c := &s.CallOf(t).Call
 	if IsParkedRepeat(r.E, t) && action != command.ResolveError { // The code now learns an outcome for this work.
+		if earlier, _ := RepeatedCall(s, r.E, t); action == command.ResolveResult && command.IsStepKind(c.Kind) {
+			flow.ChangeForwardCall(s, t, func(x *state.ForwardCall) { x.EarlierKey = earlier.Key })
+		}
 		dropEarlierCalls(s, r.E, func(earlier state.EarlierCall) bool { return repeats(c, earlier) })
 	}
 	switch action {

@@ -33,7 +33,7 @@ func closeForwardRound(s *state.State, e *state.Execution) *command.Rejection {
 		return nil
 	}
 	earlier := slices.Clone(RoundOf(e).Earlier)
-	if e.UncertainCalls().UnknownOutcomes > 0 || e.Trace != nil { // A verdict is an intervention.
+	if mayHaveUnlearnedCalls(s, e) {
 		s.Spend(int(e.NextSeq) / effects.RowsPerUnit)
 		for f := range callsOf(s, e) {
 			if c, unknown := earlierCallOf(s, e, f); unknown {
@@ -54,11 +54,19 @@ func closeForwardRound(s *state.State, e *state.Execution) *command.Rejection {
 	return nil
 }
 
+// mayHaveUnlearnedCalls spares an ordinary round the scan of its calls.
+func mayHaveUnlearnedCalls(s *state.State, e *state.Execution) bool {
+	hasFailure := s.Bad.Rank(types.TaskID{Exec: e.ID, Serial: e.NextSerial}) > s.Bad.Rank(types.TaskID{Exec: e.ID})
+	return hasFailure || e.UncertainCalls().UnknownOutcomes > 0 || e.Trace != nil // A verdict is an intervention.
+}
+
 // earlierCallOf returns the entry for a call, and whether later rounds must remember it.
 func earlierCallOf(s *state.State, e *state.Execution, f *state.Fragment) (state.EarlierCall, bool) {
 	o := f.Call.Options()
-	happened := o.Forward.Verdict == command.ResolveHappened
-	if !happened && !f.Call.IsUncertain(state.UnknownOutcome) || !isGuarded(&f.Call) || flow.SettledByOtherCall(s, e, f) {
+	unknown := f.Call.IsUncertain(state.UnknownOutcome)
+	partlyDone := o.Forward.ChildDecided && !o.Forward.ChildLeftNothing && o.Forward.Verdict == 0 && !unknown
+	happened := o.Forward.Verdict == command.ResolveHappened || partlyDone
+	if !happened && !unknown || !isGuarded(&f.Call) || flow.SettledByOtherCall(s, e, f) {
 		return state.EarlierCall{}, false
 	}
 	t := s.NewestAttempt(e, f)

@@ -84,7 +84,9 @@ func RecordedCall(s *state.State, e *state.Execution, f *state.Fragment, t *stat
 		c.UnknownOutcome = c.Outcome != state.CallCompleted && (f.Call.IsUncertain(state.UnknownOutcome) || f.Call.Options().PartlyDone)
 		if e.ForwardOnly() {
 			x := f.Call.Options().Forward
-			c.Ended, c.Clock = t.End, x.Clock
+			if t.Entry != 0 {
+				c.Ended, c.Clock = t.End, x.Clock
+			}
 			if x.Verdict != 0 && c.Outcome != state.CallCompleted {
 				c.UnknownOutcome = x.Verdict == command.ResolveHappened // The code has still not received a result.
 			}

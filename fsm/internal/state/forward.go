@@ -46,6 +46,7 @@ type ForwardCall struct {
 	NotBefore   types.Millis       // the end of the delay that the last attempt has requested
 	Clock       types.Millis       // as in command.AdvanceFunction
 	Verdict     command.Resolution // ResolveHappened, ResolveNotHappened or 0
+	EarlierKey  string             // the idempotency key of the call of an earlier round that has done this work
 	RaiseErrors bool
 	// These flags describe the unsuccessful end of the call's last child; see function.noteChildEnd.
 	ChildDecided, ChildTerminated, ChildLeftNothing, ChildUnfinished bool
@@ -60,4 +61,5 @@ func (x *ForwardCall) fields(f *store.Codec) {
 	f.Flag(205, &x.ChildTerminated)
 	f.Flag(206, &x.ChildLeftNothing)
 	f.Flag(207, &x.ChildUnfinished)
+	store.Str(f, 208, &x.EarlierKey)
 }

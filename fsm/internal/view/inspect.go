@@ -211,10 +211,18 @@ func (f *TaskFolder) showEarlier(t *state.Task, in *TaskGroup) {
 
 func (f *TaskFolder) reasons() []explain.Reason {
 	x := explain.Explainer{S: f.S, Budget: explain.MaxSteps}
-	if !f.folded {
+	if f.folded {
+		f.explainShown(&x)
+	} else {
 		x.ExecutionAndTasks(f.E, explain.MaxReasons)
-		return x.Reasons
 	}
+	if x.HiddenStalls(f.E); f.E.ForwardOnly() {
+		x.ForwardNotes(f.E)
+	}
+	return x.Reasons
+}
+
+func (f *TaskFolder) explainShown(x *explain.Explainer) {
 	x.Execution(f.E)
 	left := explain.MaxSteps
 	for _, t := range f.Shown {
@@ -224,5 +232,4 @@ func (f *TaskFolder) reasons() []explain.Reason {
 			left -= stepsEach - x.Budget
 		}
 	}
-	return x.Reasons
 }

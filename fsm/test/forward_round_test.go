@@ -1,0 +1,100 @@
+package fsm_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/pawlhq/pawl/fsm/command"
+	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/internal/explain"
+	"github.com/pawlhq/pawl/fsm/internal/state"
+	"github.com/pawlhq/pawl/fsm/types"
+)
+
+// newDunningRun returns a function in its second round. It has lost the response to the returned payment in its first.
+func newDunningRun(t *testing.T, first command.Call) (durableRun, command.Leased) {
+	f := newDurableRun(t)
+	f.taskType(`{"name":"pay","retryCount":0}`)
+	lost := f.runs(raising(first))
+	f.failLease(lost, false)
+	f.ends(command.ThenContinue)
+	return f, lost
+}
+
+func TestForwardRoundParksTheRepeatOfAnUnknownOutcome(t *testing.T) {
+	payment := func(key string, digest uint64) command.Call {
+		return command.Call{Kind: def.CallStep, Ref: "pay", Name: "pay", Key: key, Digest: digest}
+	}
+	for name, x := range map[string]struct {
+		first, second command.Call
+		parked        bool
+	}{
+		"same arguments": {payment("", 1), payment("", 1), true}, "same key": {payment("a", 1), payment("a", 2), true},
+		"new key": {payment("", 1), payment("a", 1), true}, "other key": {payment("a", 1), payment("b", 1), false},
+		"other arguments": {payment("", 1), payment("", 2), false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f, lost := newDunningRun(t, x.first)
+			f.ends(command.ThenContinue)
+			if f.makes(x.second); x.parked {
+				f.wantRemedy(explain.WhyStalled, false, command.ResolveResult, command.ResolveError)
+				f.retries()
+				f.must(&command.ResolveParked{Action: command.ResumeParked, Step: "pay"})
+				f.wantConflict(&command.ResolveParked{Action: command.ResumeParked, Exec: f.id, Ref: "pay", NewWork: true})
+				f.wantEmptyQueue("pay")
+				f.resolves(lost.Task.String(), command.ResolveNotHappened)
+			}
+			f.mustPoll("pay")
+		})
+	}
+}
+
+func TestForwardRepeatOfAPaymentThatHappenedNeedsADecision(t *testing.T) {
+	for _, action := range []command.Resolution{command.ResolveResult, command.ResolveNewWork} {
+		f, paid := newDunningRun(t, refundedStep("pay"))
+		f.resolves(f.wantRemedy(explain.WhyUnknownOutcome, false, command.ResolveHappened, command.ResolveNotHappened).Remedy.Call, command.ResolveHappened)
+		f.wantConflict(f.resolution(paid.Task.String(), command.ResolveNotHappened))
+		f.makes(refundedStep("pay"))
+		f.resolves("pay", command.ResolveError)
+		f.ends(command.ThenContinue)
+		f.makes(refundedStep("pay"))
+		f.wantRemedy(explain.WhyStalled, false, command.ResolveResult, command.ResolveError, command.ResolveNewWork)
+		if f.resolves("pay", action); action == command.ResolveNewWork {
+			paid = f.mustPoll("pay")
+			f.complete(paid, `{}`)
+		}
+		f.ends(command.ThenFail)
+		undo := f.mustPoll("undo")
+		if want := fmt.Sprint(paid.Key); undo.CompensatedKey != want {
+			t.Fatalf("%s: got a refund of %s, want %s", action.Flag(), undo.CompensatedKey, want)
+		}
+		f.complete(undo, `{}`)
+		f.wantEnd(types.Failed, "") // The first round has dropped its compensation.
+	}
+}
+
+func TestForwardRoundRemembersAChildThatHasLeftAnEffect(t *testing.T) {
+	f := newDurableRun(t)
+	f.makes(callNamed(def.CallChild, "kid"))
+	kid := f.next("kid")
+	kid.complete(kid.runs(localStep("pay")), `{}`)
+	kid.ends(command.ThenFail)
+	f.ends(command.ThenContinue)
+	f.makes(callNamed(def.CallChild, "kid"))
+	f.wantEmptyQueue("kid.v1")
+	f.resolves("kid", command.ResolveNewWork)
+	f.next("kid")
+}
+
+func TestForwardRoundNeverDropsAnUnknownOutcome(t *testing.T) {
+	f, lost := newDunningRun(t, localStep("pay"))
+	f.restoreEvery = 1000
+	for i := range state.MaxListedCalls {
+		c := raising(localStep(fmt.Sprint("pay__", i)))
+		c.Digest = uint64(i + 1)
+		f.failLease(f.runs(c), false)
+	}
+	wantRejected(t, f.tries(command.AdvanceFunction{Then: command.ThenContinue}), command.Conflict, "unknown outcome")
+	f.resolves(lost.Task.String(), command.ResolveHappened)
+	f.ends(command.ThenContinue)
+}
