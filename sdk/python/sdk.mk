@@ -52,7 +52,8 @@ PY_OLDER = $(filter-out $(PY_NEWEST),$(PYTHON_VERSIONS))
 PY_REPLAY_VERSIONS = $(filter-out $(PY_DEFAULT_VERSION),$(sort $(firstword $(PYTHON_VERSIONS)) 3.14 $(PY_NEWEST)))
 PY_DEFAULT_VERSION = $(shell $(PY_BIN)/python -c 'import sysconfig; print(sysconfig.get_python_version())')
 PY_REPLAY_TESTS = $(patsubst %,$(PY_SDK)/tests/test_%.py,abandoned_waits anyio arrival_order asyncio_bookkeeping branches \
-  cancellation clock deployments interaction_deployments library_layouts nondeterminism recordings replay requests strict)
+  cancellation clock deployments forward_clock forward_replay \
+  interaction_deployments library_layouts nondeterminism recordings replay requests strict)
 PY_WORKER_TESTS = $(patsubst %,$(PY_SDK)/tests/test_%.py,client serving work_stream)
 # These tests take half of the suite's time, and check sizes or the installation.
 PY_OMIT_SLOW = -k 'not (test_memory or test_packaging or test_explore.py or ten_thousand_steps)'

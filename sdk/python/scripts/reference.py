@@ -146,6 +146,7 @@ def describe_module(module) -> dict:
         "pawl": [
             "_duration.Duration",
             "_client.client.Operation",
+            "_settings.Settings",
             "_targets.MessageOrder",
             "_targets.OnContinue",
             "_targets.Rules",

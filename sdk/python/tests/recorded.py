@@ -9,6 +9,7 @@ from pawl._payload import encode
 from pawl._replay import outbox
 from pawl._replay.invocation import Invocation
 from pawl._replay.records import EFFECTS, INSTANT
+from pawl._replay.rules import under_rules
 from pawl.api.v1.function_pb2 import CALL_KIND_CANCELLATION, AdvanceReport, CallNote, RecordedCall
 
 a, b, undo = (pawl.Step(lambda value=None: None, name) for name in ("a", "b", "undo"))
@@ -28,7 +29,9 @@ class Execution:
             pawl.Function(self.body, "f", dropped=dropped, **self.options)._code(),
             list(self.records.values()),
         )
-        machine = Invocation(code, "id", "{}", records, self.entries, lambda _, name: name in declared).machine
+        machine = Invocation(
+            under_rules(code, None), "id", "{}", records, self.entries, lambda _, name: name in declared
+        ).machine
         idle = threading.Semaphore(0)
         machine.on_idle = idle.release
         assert not machine.run() or idle.acquire(timeout=DEADLINE)

@@ -12,7 +12,7 @@ def charge(cents: int) -> str:
     return f"receipt-{cents}"
 
 
-@pawl.function(strict=True)
+@pawl.durable
 def process_order(cents: int) -> dict[str, str]:
     # Pawl replays this function after a crash, so side effects, clocks and random numbers belong in steps.
     receipt = charge(cents)

@@ -1,4 +1,4 @@
-"""Durable functions for Pawl. Declare them with `step` and `function`, and run them with `serve`."""
+"""Durable functions for Pawl. Declare them with `step` and `durable`, and run them with `serve`."""
 
 from pawl import aio
 from pawl._callbacks import Callback, CallbackFuture, callback
@@ -25,8 +25,9 @@ from pawl._calls import (
 from pawl._client.client import AsyncClient, Client
 from pawl._client.compensations import RemainingCompensation
 from pawl._client.execution import AsyncExecution, Execution
-from pawl._client.records import Change, Chunk, ExecutionInfo, ScheduleInfo, TaskInfo, UncertainCall, WaitReason
+from pawl._client.records import Change, Chunk, ExecutionInfo, Remedy, ScheduleInfo, TaskInfo, UncertainCall, WaitReason
 from pawl._context import context
+from pawl._durable import durable
 from pawl._effects import RemainingEffect
 from pawl._endpoints import Endpoint
 from pawl._entities import EntityRef, delete_entity, entity, entity_key, ref
@@ -93,14 +94,14 @@ __all__ = [
     "Canceled", "Change", "Chunk", "Client", "ClusterError", "Conflict", "Cron", "Dropped", "Endpoint", "EntityRef",
     "Event", "Execution", "ExecutionFailed", "ExecutionInfo", "Failure", "Finding", "Function", "Future", "InlineStep",
     "LeaseLost", "Misconfigured", "NotFound", "Overloaded", "PawlError", "PayloadError", "PayloadKeys",
-    "PermissionDenied", "PlannedCall", "RemainingCompensation", "RemainingEffect",
+    "PermissionDenied", "PlannedCall", "RemainingCompensation", "RemainingEffect", "Remedy",
     "Remote", "RepairGroup", "RepairPlan", "Replay", "ReplayCall", "Request",
     "RequestType", "Retries", "RetryAfter", "ScheduleInfo", "Sealed", "Signal", "Snooze", "Stall", "Step", "StepFailed",
     "Target", "TaskInfo", "TaskLogHandler", "Terminal", "TimedOut", "Unauthenticated", "Unavailable", "UncertainCall",
     "WaitReason", "Worker", "__version__", "after", "aio", "asgi_handler",
     "attempt", "callback", "canceled", "check", "checkpoint",
-    "compensate", "context", "continue_with", "declared", "delete_entity", "each", "emit", "entity", "entity_key",
-    "execution_id", "flush", "function", "in_function", "inline_step", "lambda_handler",
+    "compensate", "context", "continue_with", "declared", "delete_entity", "durable", "each", "emit", "entity",
+    "entity_key", "execution_id", "flush", "function", "in_function", "inline_step", "lambda_handler",
     "last_checkpoint", "now", "race", "random",
     "receive", "ref", "register", "remote_function", "remote_step", "replay", "replaying", "request", "resource",
     "select", "serve", "set_state", "shield", "since", "sleep", "sleep_until", "spawn", "step", "task",

@@ -11,11 +11,12 @@ from pawl._client.execution import SignalType
 from pawl._context import current_context, freeze_context
 from pawl._duration import Duration, to_millis
 from pawl._endpoints import Endpoint, SignalEndpoint, address
-from pawl._errors import PayloadError, Terminal
+from pawl._errors import Defect, PayloadError
 from pawl._payload import decoder_of, digest, digest_value, encode, encode_object
 from pawl._replay.branches import Branch, current_branch
+from pawl._replay.failures import Continue
 from pawl._replay.future import Future, enter, invoke, outcome, perform
-from pawl._replay.invocation import Continue, Invocation, current_invocation
+from pawl._replay.invocation import Invocation, current_invocation
 from pawl._replay.records import CHILD, COMPENSATION, SEND, SIGNAL, SLEEP, STATE, STEP, VALUE, Call
 from pawl._replay.results import sleep_call
 from pawl._targets import Target, declare_remote
@@ -270,6 +271,8 @@ def compensate(step: Target[P, Any], /, *args: P.args, **kwargs: P.kwargs) -> No
     call = step._new_call(branch, args, kwargs)
     if call.key or call.millis or step._undo is not None:
         raise TypeError(f"the compensation {step.name} cannot have the options key, delay and compensation")
+    if step._raise_errors:
+        raise TypeError(f"the compensation {step.name} cannot have the option on_error; no code receives its error")
     call.kind, call.compensated_by, call.child = COMPENSATION, "", step._kind == CHILD
     branch.machine.call(branch, call)
 
@@ -297,10 +300,12 @@ def continue_with(*args: Any, **kwargs: Any) -> NoReturn:
     """Starts the function again with these arguments and no records. The id, the state and unread signals remain."""
     branch, invocation = invocation_of("pawl.continue_with")
     if invocation.code.entity is not None:
-        raise Terminal("an entity's method cannot use pawl.continue_with; detach another call and return")
+        raise Defect("an entity's method cannot use pawl.continue_with; detach another call and return")
     try:
         signature = invocation.code.signature
         text = signature.input.encode(signature.bind(args, kwargs))
+        if branch.machine.forward_only:  # The next round could not correct its input.
+            signature.arguments(text)
     except PayloadError as error:
         branch.machine.abort(branch, f"arguments of pawl.continue_with: {error}")
     raise Continue(text)

@@ -4,7 +4,7 @@ import json
 from collections.abc import Callable, Mapping
 from typing import Any, ParamSpec, TypeVar
 
-from pawl._envelope import join_object, split_object, unwrap
+from pawl._envelope import decode_unwrapped, join_object, remove_member, split_object, unwrap
 from pawl._errors import PayloadError
 from pawl._payload import Decoder, encode, encode_object, to_json
 from pawl._replay.entity_state import ENTITY_KEY
@@ -35,6 +35,7 @@ class Endpoint(Target[P, T]):
 class MethodEndpoint(Endpoint[..., Any]):
     def __init__(self, method: Target[..., Any], key: str) -> None:
         self.name, self.version, self._method, self._scope = method.name, method.version, method, key
+        self._forward_only = method._forward_only
 
     @property
     def _result(self) -> Decoder:
@@ -49,6 +50,9 @@ class MethodEndpoint(Endpoint[..., Any]):
         if ENTITY_KEY in text and ENTITY_KEY in split_object(text):
             raise PayloadError(f"the field {ENTITY_KEY} is reserved; pass the key to pawl.ref")
         return f'{{"{ENTITY_KEY}":{to_json(self._scope)}{"" if text == "{}" else ","}{text[1:]}'
+
+    def _decode_input(self, text: str) -> None:
+        self._method._decode_input(remove_member(text, ENTITY_KEY)[0])
 
     def _scheduled_input(self, input: Any) -> Any:
         return {**json.loads(encode_object(input)), ENTITY_KEY: self._scope}
@@ -78,6 +82,8 @@ class RequestEndpoint(Endpoint[..., Any]):
         self.name, self._function, self._payload, self._reply = f"{function}.{name}", function, payload, reply
         self._target, self._start = target, start
         (self._scope,) = target.values()
+        if start is not None and (receiver := find_function(function)) is not None:
+            self._forward_only = receiver._forward_only
 
     @property
     def _result(self) -> Decoder:
@@ -95,6 +101,13 @@ class RequestEndpoint(Endpoint[..., Any]):
         payload = self._payload.encode(value["payload"], must_fit=True, raw=not in_function)
         members["payload"], members[TAGS_KEY] = unwrap(payload)
         return join_object(members)
+
+    def _decode_input(self, text: str) -> None:
+        members = split_object(text)
+        if "start" in members and (function := find_function(self._function)) is not None:
+            function._decode_input(members["start"])
+        if members.get("payload", "null") != "null":
+            decode_unwrapped(self._payload, members["payload"], members.get(TAGS_KEY, ""))
 
     def _scheduled_input(self, input: Any) -> Any:
         return json.loads(self._encode(self._input((input,), {}), in_function=False))

@@ -5,9 +5,9 @@ from __future__ import annotations
 import dataclasses
 import inspect
 import sys
-from collections.abc import Callable, Coroutine, Iterable
+from collections.abc import Callable, Coroutine, Iterable, Iterator
 from types import MethodType
-from typing import Any, Concatenate, Generic, ParamSpec, TypeVar, cast, overload
+from typing import Any, Concatenate, Generic, ParamSpec, TypeVar, Unpack, cast, overload
 
 from pydantic import BaseModel, PydanticUserError, RootModel
 
@@ -21,6 +21,7 @@ from pawl._replay.branches import current_branch
 from pawl._replay.entity_state import ENTITY_KEY, decode_state
 from pawl._replay.entity_version import VERSION_KEY, Migrate, StateVersion
 from pawl._replay.invocation import Code, Invocation
+from pawl._settings import Settings
 from pawl._targets import Function, MessageOrder, Rules, _declare, declared_entities, remote_function
 from pawl._threads import run_to_end
 from pawl._values.shape import is_record
@@ -118,10 +119,11 @@ class _MethodFunction(Function[..., Any, Any]):
         method: str,
         version: int,
         dropped: Iterable[str],
-        strict: bool,
+        strict: bool | None,
         rules: Rules | None,
         message_order: MessageOrder | None,
         state_version: StateVersion,
+        settings: Settings,
     ) -> None:
         self._state_version = state_version
         self._class, self._entity, self._unbound = cls, entity, getattr(cls, method)
@@ -133,6 +135,7 @@ class _MethodFunction(Function[..., Any, Any]):
             strict=strict,
             rules=rules,
             message_order=message_order,
+            settings=settings,
         )
         parameters = list(inspect.signature(self._unbound).parameters)
         with self._origin.locate_errors():
@@ -162,11 +165,12 @@ def entity(
     version: int = 1,
     dropped: str | Iterable[str] = (),
     tools: str | Iterable[str] = (),
-    strict: bool = False,
+    strict: bool | None = None,
     rules: Rules | None = None,
     state_version: int = 1,
     migrate: Migrate | None = None,
     message_order: MessageOrder | None = None,
+    **settings: Unpack[Settings],
 ) -> Callable[[type[E]], type[E]]: ...
 def entity(
     cls: type | None = None,
@@ -176,11 +180,12 @@ def entity(
     version: int = 1,
     dropped: str | Iterable[str] = (),
     tools: str | Iterable[str] = (),
-    strict: bool = False,
+    strict: bool | None = None,
     rules: Rules | None = None,
     state_version: int = 1,
     migrate: Migrate | None = None,
     message_order: MessageOrder | None = None,
+    **settings: Unpack[Settings],
 ) -> Any:
     """Declares an entity. Its fields are the state of one key, and its public methods are durable functions.
 
@@ -194,13 +199,14 @@ def entity(
         dropped: The names of calls that the methods no longer make.
         tools: The names of the methods to offer as MCP tools. Their docstrings are the descriptions.
         strict: Whether all methods are strict, as in `pawl.function`.
-        rules: The release whose rules the methods follow, as in `pawl.function`.
+        rules: The release whose rules the methods follow. "0.6" makes them forward-only, like `pawl.durable`.
         state_version: The version of the fields, which is stored with the state. A worker leaves a call to other
             workers if the state has a higher version.
         migrate: Gets the JSON object of an older state and its version, and returns the object for `state_version`.
             It must be deterministic. Its result commits with the next call that completes, and an exception stalls
             the call. It does not run for a new key.
         message_order: The order in which the methods receive messages, as in `pawl.function`.
+        **settings: time_limit, masked_fields and description for each method. They require the rules "0.6".
 
     Raises:
         TypeError, ValueError: The class or an option is invalid.
@@ -212,12 +218,16 @@ def entity(
         raise TypeError(f"{origin}: tools is {tools!r}; use a list of method names")
     offered = (tools,) if isinstance(tools, str) else tuple(tools)
     versioning = StateVersion(state_version, migrate)
+    if isinstance(masked := settings.get("masked_fields"), Iterator):  # Each method reads the names.
+        settings["masked_fields"] = tuple(masked)
 
     def decorate(cls: type) -> type:
         if problem := _class_problem(cls) or versioning.problem():
             raise TypeError(f"{origin}: {problem}")
         methods = {
-            m: _MethodFunction(cls, name or cls.__name__, m, version, removed, strict, rules, message_order, versioning)
+            m: _MethodFunction(
+                cls, name or cls.__name__, m, version, removed, strict, rules, message_order, versioning, settings
+            )
             for m in _public_methods(cls)
         }
         for method in offered:

@@ -35,11 +35,19 @@ class Terminal(Failure):
     """An error that is not retried. A function that raises it runs its compensations and fails."""
 
 
+class Defect(Terminal):
+    """A bug or a wrong configuration that the SDK has detected. It is not terminal in a forward-only execution."""
+
+
+class DefectAfterEffect(Defect):
+    """A defect of a step that has had its effect. A forward-only execution parks the call instead of retrying it."""
+
+
 class RetryAfter(Failure):
     """Raised by a step when a provider has asked for a delay, as in a Retry-After header.
 
     Under a policy with retryAfter, all tasks with the same key wait that long, and the failure uses no attempt.
-    Without such a policy, it is an ordinary `Failure`.
+    Without such a policy, it uses an attempt, and the delay applies only if the caller is a forward-only function.
 
     Args:
         seconds: The delay. The other parameters are those of `Failure`.

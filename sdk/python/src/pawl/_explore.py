@@ -18,10 +18,12 @@ from typing import Any, Generic, TypeVar
 
 from pawl._client.client import Client
 from pawl._client.execution import Execution
+from pawl._client.records import Remedy
 from pawl._endpoints import RequestEndpoint
-from pawl._errors import ClusterError, Conflict, ExecutionFailed, NotFound, Snooze, Terminal
+from pawl._errors import ClusterError, Conflict, ExecutionFailed, Failure, NotFound, Snooze, Terminal
 from pawl._payload import decoder_of
 from pawl._threads import run_to_end
+from pawl._waiting_calls import stalled_calls
 from pawl._worker.attempt import Attempt, attempt
 from pawl.api.v1.execution_pb2 import GetExecutionRequest
 from pawl.api.v1.task_pb2 import GetTaskRequest, Task
@@ -33,9 +35,10 @@ log = logging.getLogger("pawl")
 # The name of a fault is its kind followed by the reference name of a call.
 _CRASH, _CANCEL, _FAIL_BEFORE, _FAIL_AFTER = _KINDS = "crash after", "cancel during", "fail before", "fail after"
 # These faults apply only to some steps, and their runs do not count.
-_TIMEOUT, _RETRY = _EXTRA_KINDS = "timeout during", "retry after"
+_TIMEOUT, _RETRY, _OUTAGE = _EXTRA_KINDS = "timeout during", "retry after", "outage after"
 # A step with more retries than this eventually gets its result.
 _MAX_TIMEOUTS = 20
+_OUTAGE_MESSAGE = "explore has injected this outage"
 # Limits the runs of one sequence. Its faults may need a particular order of parallel steps.
 _MAX_TRIES = 30
 # The growth of the maximum delay of a step with each repetition of a sequence.
@@ -51,6 +54,7 @@ _Run = Callable[[list[str], int, str], "Injector"]
 # The payloads to send, by the task kind and the name of their wait.
 Script = dict[tuple[str, str], Sequence[Any]]
 _SIGNAL, _REQUEST, _CALLBACK = "$signal", "$receive", "$callback"
+_CHILD = "SUB_WORKFLOW"
 _WAITS = "WAIT", _SIGNAL, _REQUEST, _CALLBACK
 
 
@@ -176,6 +180,8 @@ class Injector:
         self._tries, self._slow, self._random = tries, slow, random.Random(tries)
         self._late: dict[tuple[str, str], _LateResult] = {}  # by execution id and reference name
         self._disturbed: set[tuple[str, str]] = set()  # the calls that have lost an attempt to a fault
+        self._outages: dict[tuple[str, str], str] = {}  # the idempotency key of each call whose attempts must fail
+        self._forward_only: dict[str, bool] = {}  # by execution id
         self._client, self._planned, self._timeout = client, faults, timeout
         self._root: Future[Execution[Any]] = Future()  # A step can start before the start request returns.
         self._script = {wait: deque(payloads) for wait, payloads in script.items()}
@@ -225,6 +231,8 @@ class Injector:
     def run_step(self, body: Callable[[], Any]) -> Any:
         """Runs the current attempt with its fault. It returns a coroutine if the body does."""
         step = attempt()
+        if self._outages.get((step.execution_id, step.ref)) == step.idempotency_key:
+            raise Failure(_OUTAGE_MESSAGE, type="InjectedFault")
         if (late := self._late.get((step.execution_id, step.ref))) is not None and late.attempts:
             value = self._delay(step, late.value)
             return asyncio.sleep(0, value) if asyncio._get_running_loop() else value
@@ -303,19 +311,30 @@ class Injector:
             is_planned = any(fault.startswith(f"{_TIMEOUT} {step.ref}") for fault in self._planned)
             seconds = self._time_limit(task) if self._collects or is_planned else 0
             kinds = [*_KINDS, _RETRY, *([_TIMEOUT] if seconds >= _SHORT_TIMER_SECONDS else [])]
+        if self._is_forward_only(step.execution_id):
+            kinds.append(_OUTAGE)
         kind = self._visit(step.ref, kinds)
-        if kind in (_CRASH, _TIMEOUT):
+        if kind == _OUTAGE:
+            self._outages[step.execution_id, step.ref] = step.idempotency_key
+        if kind in (_CRASH, _TIMEOUT, _OUTAGE):
             self._disturbed.add((step.execution_id, step.ref))
         if kind == _TIMEOUT:
             self._late[step.execution_id, step.ref] = _LateResult(seconds + 1, set())
         return kind
 
+    def _is_forward_only(self, execution_id: str) -> bool:
+        if execution_id not in self._forward_only:
+            self._forward_only[execution_id] = self._client.execution(execution_id).info().forward_only
+        return self._forward_only[execution_id]
+
     @contextmanager
     def _inject(self, step: Attempt, kind: str | None) -> Iterator[None]:
-        if kind in (_FAIL_BEFORE, _FAIL_AFTER, _RETRY):
+        if kind in (_FAIL_BEFORE, _FAIL_AFTER, _RETRY, _OUTAGE):
             if kind != _FAIL_BEFORE:
                 with suppress(Exception):
                     yield
+            if kind == _OUTAGE:
+                raise Failure(_OUTAGE_MESSAGE, type="InjectedFault")
             raise Terminal("explore has injected this failure", type="InjectedFault")
         if kind == _CANCEL:
             self._cancel()
@@ -355,10 +374,16 @@ class Injector:
             tasks = list(self._tasks(execution.id))
             if any(self._visit_wait(task) for task in tasks if task.kind in _WAITS):
                 continue
-            if any(self._resume(task) for task in tasks if task.parked):
+            if any(
+                self._resume(task) for task in tasks if task.parked and not self._is_forward_only(task.execution_id)
+            ):
                 continue
             family = [execution, *(self._client.execution(task.child_id) for task in tasks if task.child_id)]
-            reasons = [(reason.kind, reason.ref, reason.until) for member in family for reason in member.why()]
+            why = [reason for member in family for reason in member.why()]
+            if any(self._resolve(remedy) for _, remedy in stalled_calls(why)):
+                previous = []
+                continue
+            reasons = [(reason.kind, reason.ref, reason.until) for reason in why]
             if reasons != previous:  # Read twice, because a short timer can fire in real time between the requests.
                 previous = reasons
                 continue
@@ -375,6 +400,21 @@ class Injector:
         self._disturbed.remove(call)
         self._late.pop(call, None)
         return self._client.resume_parked(execution=task.execution_id, call=task.ref) > 0
+
+    def _resolve(self, remedy: Remedy) -> bool:
+        """Continues a call of a forward-only execution if an injected fault has stalled it. Reports whether it did."""
+        execution = self._client.execution(remedy.execution_id)
+        if (call := (remedy.execution_id, remedy.call)) in self._disturbed:
+            self._disturbed.remove(call)
+            self._late.pop(call, None)
+            self._outages.pop(call, None)
+            with suppress(Conflict):  # The next attempt has just started.
+                execution.resolve(remedy.call, again=True)
+            return True
+        if self._disturbed and any(t.ref == remedy.call and t.kind == _CHILD for t in self._tasks(execution.id)):
+            execution.resolve(remedy.call, error="")  # A classic child has run out of retries.
+            return True
+        return False
 
     def _tasks(self, execution_id: str) -> Iterator[Task]:
         request = GetExecutionRequest(execution_id=execution_id, tasks=True, page_by_size=True, first_serial=1)

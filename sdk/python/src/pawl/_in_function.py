@@ -5,8 +5,8 @@ import inspect
 from typing import Any, TypeVar, cast
 
 from pawl._errors import Canceled
+from pawl._replay.failures import terminal_classes
 from pawl._replay.future import enter
-from pawl._replay.invocation import terminal_classes
 from pawl._targets import Target
 
 T = TypeVar("T")

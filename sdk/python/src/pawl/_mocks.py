@@ -36,7 +36,7 @@ class Mock:
 
     def _replace(self, code: Code) -> Code:
         """Returns a function that runs the mock."""
-        return replace(code, body=self._run_child, asynchronous=False, strict=False)
+        return replace(code, body=self._run_child, asynchronous=False, strict=code.forward_only)
 
     def _run_child(self, /, **arguments: Any) -> Any:
         if (id := execution_id()) not in self._open:

@@ -7,7 +7,20 @@ import functools
 import inspect
 from collections.abc import Callable, Coroutine, Iterable, Mapping, Sequence
 from types import MethodType
-from typing import Any, ClassVar, Concatenate, Generic, Literal, ParamSpec, Self, TypeVar, cast, get_args, overload
+from typing import (
+    Any,
+    ClassVar,
+    Concatenate,
+    Generic,
+    Literal,
+    ParamSpec,
+    Self,
+    TypeVar,
+    Unpack,
+    cast,
+    get_args,
+    overload,
+)
 
 from pawl._client.client import AsyncClient, Client, default_async_client, default_client
 from pawl._client.execution import AsyncExecution, Execution
@@ -15,12 +28,13 @@ from pawl._client.startable import Startable
 from pawl._context import NEEDS_IN_FUNCTION, current_tool, freeze_context
 from pawl._duration import Duration, to_millis
 from pawl._errors import PayloadError, Terminal
+from pawl._input_schema import input_schema
 from pawl._origin import Origin, is_defined_in_class, mark_coroutine_function, receiver_of
-from pawl._payload import Decoder, LossyValue, Signature, decoder_of, digest, digest_value
+from pawl._payload import Decoder, LossyValue, Signature, decoder_of, digest, digest_value, message_of
 from pawl._replay.branches import Branch, current_branch
 from pawl._replay.foreign_threads import refuse_foreign_thread
 from pawl._replay.future import enter, invoke, perform
-from pawl._replay.invocation import Code
+from pawl._replay.invocation import Code, current_invocation
 from pawl._replay.matcher import Declares
 from pawl._replay.records import (
     CALLBACK_ID,
@@ -36,6 +50,7 @@ from pawl._replay.records import (
     Call,
 )
 from pawl._resources import resource
+from pawl._settings import Settings, function_settings, refuse_classic_options
 from pawl._step_defaults import Retries, step_defaults
 from pawl._threads import run_to_end
 from pawl._tools import check_tool_option, function_tool
@@ -68,7 +83,7 @@ compensated_steps: dict[str, dict[str, Step[..., Any, Any]]] = {}  # by the comp
 late_declarations: dict[str, Callable[[], object]] = {}
 
 OnContinue = Literal["hold", "keep", "discard"]
-Rules = Literal["0.3", "0.4"]
+Rules = Literal["0.3", "0.4", "0.6"]
 MessageOrder = Literal["arrival", "code"]
 
 
@@ -82,6 +97,8 @@ class Target(Startable[P, T]):
     _domain = ""
     _conflict = NewCall.JOIN
     _strict_call: bool | None = None
+    _raise_errors = False
+    _forward_only = False
     _undo: Target[..., Any] | None = None
     _client_options: tuple[str, ...] = ()  # the options that are set, but are invalid for a call in a function
 
@@ -100,12 +117,13 @@ class Target(Startable[P, T]):
         compensation: Target[..., Any] | None = None,
         strict: bool | None = None,
         build: str = "",
+        on_error: Literal["raise"] | None = None,
     ) -> Self:
         """Returns a copy of the target with these options, which replace any earlier ones.
 
         In a function, a child, method or request takes key, on_conflict, delay and strict, and a child or method takes
-        compensation. A step or task takes key, domain and strict, and a signal takes key. The other options apply only
-        to `start` and `run`.
+        compensation. A step or task takes key, domain and strict, and a signal takes key. All of them take on_error.
+        The other options apply only to `start` and `run`.
 
         Args:
             key: The idempotency key, scoped to the target's name. By default, every start creates an execution.
@@ -125,13 +143,18 @@ class Target(Startable[P, T]):
                 fails or is canceled, the compensation runs if and only if this call has completed.
             strict: Whether this call is strict. It overrides the options of the step and of the calling function.
             build: Run the execution on this build, such as "shop/4f2a", even if it is not promoted.
+            on_error: With "raise", a forward-only function receives any error of this call as `StepFailed`, by default
+                after five retries of a step. Otherwise an error other than `Terminal` waits for a fix. A recorded call
+                keeps its choice, and classic executions ignore the option.
 
         Raises:
-            ValueError: on_conflict is invalid, the domain is empty, or both key and compensation are set.
+            ValueError: on_conflict or on_error is invalid, the domain is empty, or both key and compensation are set.
             TypeError: The context has a value that is not a string, or the domain or compensation does not apply.
         """
         if on_conflict is not None and on_conflict not in _STRATEGIES:
             raise ValueError(f"on_conflict is {on_conflict!r}; the allowed values are {', '.join(_STRATEGIES)}")
+        if on_error not in (None, "raise"):
+            raise ValueError(f'on_error is {on_error!r}; use "raise", or omit the option so that errors wait for a fix')
         self._check_call_options(domain, compensation)
         if key and compensation is not None:
             raise ValueError(
@@ -140,7 +163,7 @@ class Target(Startable[P, T]):
             )
         other = copy.copy(self)
         other._domain, other._undo = domain or "", compensation
-        other._strict_call = strict
+        other._strict_call, other._raise_errors = strict, on_error == "raise"
         other._conflict = _CONFLICTS[on_conflict] if key and on_conflict else NewCall.JOIN
         other._options = StartExecutionRequest(
             key=key,
@@ -249,10 +272,25 @@ class Target(Startable[P, T]):
     def _start_request(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> StartExecutionRequest:
         if self._undo is not None:
             raise TypeError(f"{self.name}: the option compensation applies only to a call in a function")
+        if self._raise_errors:
+            raise TypeError(f"{self.name}: the option on_error applies only to a call in a function")
         request = super()._start_request(args, kwargs)
+        if self._forward_only and (problem := self._input_problem(request.input)):
+            raise PayloadError(f"input of {self.name}: {problem}")
         if self._domain:
             request.task_to_domain[self.name] = self._domain
         return request
+
+    def _input_problem(self, text: str) -> str:
+        """Returns the reason why the target would reject an encoded input, or the empty string."""
+        try:
+            self._decode_input(text)
+        except Exception as error:  # A validator may raise anything.
+            return message_of(error) or type(error).__name__
+        return ""
+
+    def _decode_input(self, text: str) -> None:
+        """Decodes an input as the target will, if its types are known."""
 
     def _client_usage(self) -> str:
         return f"use {self.name}.start(...) or {self.name}.run(...)"
@@ -273,8 +311,12 @@ class Target(Startable[P, T]):
             text, refusal = error.text, f"arguments of {self.name}: {error}"
         except PayloadError as error:
             branch.machine.abort(branch, f"arguments of {self.name}: {error}")
+        if self._kind == CHILD and branch.machine.forward_only and (problem := self._input_problem(text)):
+            refusal = refusal or f"arguments of {self.name}: {problem}"
         call = Call(self._kind, self.name, text, digest_value(value, text), self.was, self.version)
         call.refusal = refusal
+        if self._raise_errors and (invocation := current_invocation.get()) is not None:
+            call.raise_errors = invocation.code.forward_only
         if (options := self._options) is not None:
             call.key, call.millis, call.domain = options.key, options.delay_millis, self._domain
             call.compensated_by = "" if self._undo is None else self._undo.name
@@ -352,6 +394,9 @@ class _Declaration(Target[P, T]):
         if not in_function and (conflict := self._origin.conflict(self.queue)):
             raise ValueError(conflict)
         return self._signature.input.encode(value, must_fit=in_function and self._kind == STEP, raw=not in_function)
+
+    def _decode_input(self, text: str) -> None:
+        self._signature.arguments(text)
 
     def _refusal(self) -> str:
         lost = lost_field(self._result.shape)
@@ -516,7 +561,7 @@ class _Method:
 
 
 class Function(_Declaration[P, T], Generic[P, R, T]):
-    """A durable function, from `@pawl.function`."""
+    """A durable function, from `@pawl.durable` or `@pawl.function`."""
 
     _kind = CHILD
     _entity = ""  # the entity type, if the function is a method
@@ -527,30 +572,35 @@ class Function(_Declaration[P, T], Generic[P, R, T]):
         name: str | None = None,
         version: int = 1,
         dropped: str | Iterable[str] = (),
-        on_continue: OnContinue = "hold",
+        on_continue: OnContinue | None = None,
         triggers: Sequence[Cron | Event] = (),
         tool: bool | str = False,
-        strict: bool = False,
+        strict: bool | None = None,
         rules: Rules | None = None,
         message_order: MessageOrder | None = None,
+        settings: Settings | None = None,
     ) -> None:
         super().__init__(body, name)
+        self._forward_only = rules == "0.6"
         with self._origin.locate_errors():
             check_triggers(triggers)
             check_tool_option(tool)
+            self._settings = function_settings(settings or {}, self._forward_only)
+            if self._forward_only:
+                refuse_classic_options(strict, on_continue)
         self.triggers, self._tool = tuple(triggers), tool
         if version < 1:
             raise ValueError(f"{self.name}: version is {version}; it must be at least 1")
-        if on_continue not in get_args(OnContinue):
+        if on_continue not in (None, *get_args(OnContinue)):
             raise ValueError(f"{self.name}: on_continue is {on_continue!r}; the allowed values are hold, keep, discard")
         if rules is not None and rules not in RULES:
-            raise ValueError(f'{self.name}: rules is {rules!r}; the allowed values are "0.3" and "0.4"')
+            raise ValueError(f'{self.name}: rules is {rules!r}; the allowed values are "0.3", "0.4" and "0.6"')
         if message_order not in (None, *MESSAGE_ORDERS):
             raise ValueError(
                 f'{self.name}: message_order is {message_order!r}; the allowed values are "arrival" and "code"'
             )
-        self.strict, self.rules, self.message_order = bool(strict), rules, message_order
-        self.version, self.on_continue = version, on_continue
+        self.strict, self.rules, self.message_order = bool(strict) or self._forward_only, rules, message_order
+        self.version, self.on_continue = version, on_continue or "hold"
         self.dropped = frozenset((dropped,) if isinstance(dropped, str) else dropped)
         if "callback" in self.dropped:
             self.dropped |= {CALLBACK_ID}
@@ -565,6 +615,10 @@ class Function(_Declaration[P, T], Generic[P, R, T]):
         request = RegisterFunctionRequest(name=self.name, version=self.version, entity=self._entity, strict=self.strict)
         for name, starts in sorted(declared_requests.get(self.name, {}).items()):
             request.requests.add(name=name, starts=starts)
+        if self._forward_only:
+            request.forward_only = True
+            request.settings.CopyFrom(self._settings)
+            request.settings.input_schema = input_schema(self._signature)
         if request.entity or request.requests:
             request.protocol = PROTOCOL
         return request
@@ -718,12 +772,13 @@ def step(
         strict: Whether a replay that passes other arguments stalls, instead of getting the recorded result. So does
             new code that may repeat a recorded call. By default, a step is strict if its function is.
         compensation: A step with the same parameters that undoes any attempt of this one if the function fails.
-        retries: The number of attempts after the first, or a `Retries` policy. The default is 5.
+        retries: The number of attempts after the first, or a `Retries` policy. The default is 5, or about a day of
+            retries if a forward-only function calls the step without on_error.
         timeout: The time limit of one attempt, which is then retried. By default, there is none.
         total_timeout: The time limit of all attempts and their delays. By default, there is none.
         progress_timeout: An attempt times out after this time without a `checkpoint`. By default, there is no limit.
         park: Whether a function's call waits for an operator when it has no attempt left, instead of failing. See
-            `Client.resume_parked`. A terminal error still fails the call.
+            `Client.resume_parked`. A terminal error still fails the call. Forward-only functions ignore this option.
         shared: Whether any worker that serves the step may run this program's calls of it. By default, they run only
             on workers that serve the calling function, or that serve no function.
 
@@ -746,12 +801,13 @@ def function(
     name: str | None = None,
     version: int = 1,
     dropped: str | Iterable[str] = (),
-    on_continue: OnContinue = "hold",
+    on_continue: OnContinue | None = None,
     triggers: Sequence[Cron | Event] = (),
     tool: bool | str = False,
-    strict: bool = False,
+    strict: bool | None = None,
     rules: Rules | None = None,
     message_order: MessageOrder | None = None,
+    **settings: Unpack[Settings],
 ) -> _FunctionDecorator: ...
 def function(
     body: Callable[..., Any] | None = None,
@@ -760,14 +816,15 @@ def function(
     name: str | None = None,
     version: int = 1,
     dropped: str | Iterable[str] = (),
-    on_continue: OnContinue = "hold",
+    on_continue: OnContinue | None = None,
     triggers: Sequence[Cron | Event] = (),
     tool: bool | str = False,
-    strict: bool = False,
+    strict: bool | None = None,
     rules: Rules | None = None,
     message_order: MessageOrder | None = None,
+    **settings: Unpack[Settings],
 ) -> Any:
-    """Declares a durable function.
+    """Declares a classic function, which fails and compensates if a step runs out of retries. Prefer `durable`.
 
     The body may run again from its first line at any time, and calls that have ended then return their recorded
     results. Effects, clocks and random numbers therefore belong in steps.
@@ -778,7 +835,7 @@ def function(
         version: At least 1. Each version has its own queue, so keep the old code until its executions have ended.
         dropped: The names of calls that the function no longer makes.
         on_continue: Whether `continue_with` keeps the compensations, discards them, or holds them for an operator.
-            A strict function stalls instead of holding them.
+            The default is "hold". A strict function stalls instead of holding them.
         triggers: Up to 20 `Cron` and `Event` triggers. Only those of the highest version apply. A worker creates,
             changes and deletes them at its start, but keeps an operator's edits.
         tool: True or a description offers the function as an MCP tool. True uses the docstring. The schemas come from
@@ -789,14 +846,18 @@ def function(
         rules: The release whose rules new executions follow; "0.4" by default. Under "0.3", a return cancels the open
             children, a call that equals a dropped call is new work, and the function's result has no type tags. A step
             result that cannot be stored fails its call, and a trigger's input is unwrapped only if it does not fit.
+            "0.6" declares a forward-only function, like `durable`.
         message_order: The winner of a wait on several signals or requests that have already arrived. With "arrival",
             the default, the oldest message wins. With "code", the wait that the code made first wins, and
             `asyncio.wait` lists every finished task as done. An execution keeps its order until it is restarted.
+        **settings: time_limit, masked_fields and description, as in `durable`. They require the rules "0.6".
 
     Raises:
         TypeError, ValueError: The body or an option is invalid.
     """
-    decorate = _FunctionDecorator(name, version, dropped, on_continue, triggers, tool, strict, rules, message_order)
+    decorate = _FunctionDecorator(
+        name, version, dropped, on_continue, triggers, tool, strict, rules, message_order, settings
+    )
     return decorate if body is None else decorate(body)
 
 

@@ -25,7 +25,8 @@ from typing import Any, ParamSpec, Self, TypeVar, overload
 from urllib.parse import urlencode, urlsplit
 
 from pawl._client.client import AsyncClient, Client, default_async_client, default_client
-from pawl._client.execution import Execution
+from pawl._client.execution import AsyncExecution, Execution
+from pawl._client.records import WaitReason
 from pawl._duration import Duration, to_millis, to_seconds
 from pawl._endpoints import Endpoint
 from pawl._errors import ClusterError, Conflict, NotFound
@@ -42,6 +43,7 @@ from pawl._step_environment import StepEnvironment
 from pawl._targets import Function, Step, Target, declared, is_remote
 from pawl._threads import Mailbox, run_in_thread, run_to_end
 from pawl._transport.channel import Channel
+from pawl._waiting_calls import stalled_calls
 from pawl._worker.attempt import Attempt, current_attempt
 from pawl._worker.job import STEP_TASK, StepCode
 from pawl._worker.middleware import Middleware
@@ -58,6 +60,7 @@ _T = TypeVar("_T")
 _START_SECONDS = 60
 _STOP_SECONDS = 10
 _MAX_SKIP_SECONDS = 600
+_STALLED = "the execution has stalled"  # the start of the server's error for a skip
 
 
 def _any_arguments(**arguments: Any) -> Any:
@@ -129,7 +132,8 @@ class Sandbox:
 
     While it is open, it is the cluster of `function.start` and of new clients. The worker starts with the first
     execution. It replays after every result, and a stalled or non-deterministic function fails the test.
-    A read of the system clock in function code only logs a warning, which pytest also shows in its summary.
+    So does a call of a forward-only function that would wait for a fix, unless the test uses `wait_stalled`.
+    A read of the system clock in a classic function only logs a warning, which pytest also shows in its summary.
     The server binary is PAWL_BINARY, or else that of the server wheel, or else `pawl` on the PATH.
 
     Mocks, crashes and replay checks also apply to each `pawl.Worker` that this process starts in the sandbox. Such a
@@ -283,6 +287,33 @@ class Sandbox:
         """Like `advance`, but lets steps run on the caller's event loop meanwhile."""
         await asyncio.to_thread(self._skip_by, duration, asyncio.get_running_loop())
 
+    def wait_stalled(self, execution: Execution[Any]) -> list[WaitReason]:
+        """Skips time until a call of a forward-only execution or of a descendant stalls, and returns those stalls.
+
+        These calls no longer fail the test. Continue with `Execution.retry`, `Execution.resolve` or `advance`.
+
+        Raises:
+            SandboxError: The execution ends or blocks without such a call, or its own code stalls.
+        """
+        return self._wait_stalled(execution.id, None)
+
+    async def wait_stalled_async(self, execution: AsyncExecution[Any]) -> list[WaitReason]:
+        """Like `wait_stalled`, but lets steps run on the caller's event loop meanwhile."""
+        return await asyncio.to_thread(self._wait_stalled, execution.id, asyncio.get_running_loop())
+
+    def _wait_stalled(self, execution_id: str, loop: asyncio.AbstractEventLoop | None) -> list[WaitReason]:
+        try:
+            self._skip(loop, execution=execution_id)
+        except SandboxError as error:
+            if not str(error).startswith(_STALLED):
+                raise
+            self._skip(loop, by="0ms")  # A parallel call may be in its last attempt.
+            if not (calls := stalled_calls(self.client.execution(execution_id).why())):
+                raise
+            self._repeats.waiting.seen.update((remedy.execution_id, remedy.call) for _, remedy in calls)
+            return [reason for reason, _ in calls]
+        raise SandboxError(f"execution {execution_id} has ended, but the test expected a call to stall")
+
     def post_callback(self, url: str, payload: Any = None) -> int:
         """Posts to a callback URL as an outside system does, and returns the HTTP status.
 
@@ -321,6 +352,9 @@ class Sandbox:
         It returns the number of runs, or raises SandboxError with the shortest sequence of faults that stalls the
         function, fails the check or does not occur. Runs with a timeout or a retry do not count, also for max_runs.
 
+        Each step of a forward-only function also gets an outage: it runs, but its attempts fail until the call stalls
+        or raises. `explore` then runs a stalled call again, as an operator would. These runs do not count either.
+
         The sandbox must run no other execution meanwhile. The executions that a run starts with an idempotency key are
         deleted before the next run, so that it cannot join them.
 
@@ -333,7 +367,7 @@ class Sandbox:
             depth: The maximum number of faults in one run.
             max_runs: The test fails if it needs more runs.
             faults: Runs only this sequence. Copy it from the message of a failed test.
-            all_faults: Adds the timeouts and retries, which a strict function always gets.
+            all_faults: Adds the timeouts and retries, which a strict or forward-only function always gets.
         """
         script = script_of(signals or {}, requests or {}, callbacks)
 
@@ -404,7 +438,9 @@ class Sandbox:
         remote = Code(name, version or 1, (), _any_arguments, Signature(_any_arguments, name), False, "hold")
         for code in [function._code() for function in functions if version in (0, function.version)] or [remote]:
             try:
-                self.client.call(RegisterFunctionRequest(name=name, version=code.version, protocol=PROTOCOL))
+                request = RegisterFunctionRequest(name=name, version=code.version, protocol=PROTOCOL)
+                request.strict = request.forward_only = code.forward_only
+                self.client.call(request)
             except ClusterError as error:
                 raise SandboxError(f"the child {name} cannot be mocked: {error}") from error
             self._mocked_functions[f"{name}.v{code.version}"] = code
@@ -527,10 +563,24 @@ class Sandbox:
         return replace(code, body=body)
 
     def _skip_by(self, duration: Duration, loop: asyncio.AbstractEventLoop | None = None) -> datetime:
-        return datetime.fromisoformat(self._skip(loop, by=f"{to_millis(duration)}ms")["time"])
+        now = datetime.fromisoformat(self._skip(loop, by=f"{to_millis(duration)}ms")["time"])
+        if self._injector is None:  # explore continues the calls that it has stalled.
+            self._raise_waiting_call()
+        return now
 
     def _skip_to_end(self, execution_id: str, loop: asyncio.AbstractEventLoop | None = None) -> None:
-        self._skip(loop, execution=execution_id)
+        try:
+            self._skip(loop, execution=execution_id)
+        except SandboxError as error:
+            if str(error).startswith(_STALLED):
+                self._raise_waiting_call()
+            raise
+
+    def _raise_waiting_call(self) -> None:
+        if calls := self._repeats.waiting.unseen():
+            self._repeats.waiting.seen.update(calls)
+            (execution_id, _), message = min(calls.items())
+            raise SandboxError(f"execution {execution_id} has stalled: {message}") from None
 
     def _skip(self, loop: asyncio.AbstractEventLoop | None, **parameters: str) -> Any:
         self._serve(loop)

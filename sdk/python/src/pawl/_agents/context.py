@@ -19,7 +19,7 @@ from pawl._agents.identities import Originals, decode_path, encode_path, find_or
 from pawl._agents.objects import ABSENT, Path, assign, children_of, fields_of, is_data, is_equal, is_unchanged, walk
 from pawl._agents.objects import is_mutable as is_mutable
 from pawl._agents.shared_data import attributes, is_client, members, shared_data
-from pawl._errors import Terminal
+from pawl._errors import DefectAfterEffect, Terminal
 from pawl._payload import Decoder, decoder_of, digest_value, encode, to_json
 
 _UNTYPED = "$untyped"  # marks the tags of a value that must be decoded without its annotation
@@ -58,7 +58,7 @@ class ContextSnapshot:
         if lost := self._shared_data(context).symmetric_difference(self._shared_before or ()):
             names = sorted(path[0] for path in lost if path[0] in fields or path[0] in attributes(context))
             place = f"the context field {names[0]}" if names else "the context"
-            raise Terminal(
+            raise DefectAfterEffect(
                 f"the tool {self._tool} has run, but a replay could not restore its change to {place}; keep data in "
                 "public fields of the context, in dataclasses or collections that hold no client; if the data is a "
                 "client's cache, use a private attribute and give the client a close method",
@@ -102,7 +102,7 @@ class ContextSnapshot:
         existing = set(map(id, copies.values()))
         for path, value, _ in walk(fields):
             if isinstance(value, defaultdict) and id(value) not in existing and not factory_name(value):
-                raise Terminal(
+                raise DefectAfterEffect(
                     f"the tool {self._tool} has run, but a replay could not restore the defaultdict in the context "
                     f"field {path[0]}; use a class such as list or int as its default_factory",
                     type="InvalidContext",
@@ -202,7 +202,7 @@ class ContextSnapshot:
         raise self._conflict(path)
 
     def _conflict(self, path: str) -> Terminal:
-        return Terminal(
+        return DefectAfterEffect(
             f"the tool {self._tool} and concurrent function code have both changed the context field {path}; "
             "append to a list, run the tools sequentially, or mark them with pawl.in_function",
             type="ContextConflict",
@@ -247,7 +247,7 @@ class ContextSnapshot:
         if not is_data(value):
             advice = "it contains an object without a JSON form, so store that object elsewhere and keep its key"
         problem = f"a replay could not restore the {type(value).__name__} in the context field {name}"
-        return Terminal(f"the tool {self._tool} has run, but {problem}; {advice}", type="InvalidContext")
+        return DefectAfterEffect(f"the tool {self._tool} has run, but {problem}; {advice}", type="InvalidContext")
 
     def _decoder(self, name: str, inferred: bool) -> Decoder:
         """Returns the decoder for the field's annotation, or for the type of its previous value."""

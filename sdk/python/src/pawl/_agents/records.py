@@ -10,7 +10,7 @@ from typing import Any
 from pawl._agents.steps import AgentSteps, Record
 from pawl._calls import invocation_of
 from pawl._context import NEEDS_IN_FUNCTION, inside_function_tool
-from pawl._errors import Terminal
+from pawl._errors import DefectAfterEffect, Terminal
 from pawl._payload import MASKED_KEY, decoder_of, digest_value, encode, to_json
 from pawl._replay.future import enter, invoke
 from pawl._replay.records import COMPLETED, OPEN, STEP, Call
@@ -71,7 +71,9 @@ def tool_record(tool: str, build: Callable[[], Record]) -> Record:
         problem = (
             f"the tool {tool} has run, but its result cannot be stored ({type(error.__cause__ or error).__name__})"
         )
-        raise Terminal(f"{problem}; return JSON data, a dataclass or a Pydantic model", type="PayloadError") from None
+        raise DefectAfterEffect(
+            f"{problem}; return JSON data, a dataclass or a Pydantic model", type="PayloadError"
+        ) from None
     return record
 
 

@@ -8,13 +8,13 @@ import hashlib
 import re
 from collections import Counter
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
-from typing import Any, TypedDict
+from typing import Any, Literal, TypedDict
 
 from pawl._agents.context import ContextSnapshot, is_mutable, mutable_objects
 from pawl._calls import invocation_of
 from pawl._context import NEEDS_IN_FUNCTION, current_tool, inside_function_tool
 from pawl._duration import Duration
-from pawl._errors import Failure, PawlError, RetryAfter, StepFailed, Terminal
+from pawl._errors import Defect, Failure, PawlError, RetryAfter, StepFailed, Terminal
 from pawl._in_function import is_in_function, raise_if_canceled
 from pawl._inline import InlineStep, inline_step, with_ref_tag
 from pawl._payload import digest_value, message_of, to_json
@@ -28,6 +28,9 @@ from pawl._worker.attempt import attempt, emit_async
 
 Record = dict[str, Any]
 
+# These errors affect every execution until someone fixes the API key, the quota or the configuration.
+_CONFIGURATION_ERRORS = ("ModelAuthenticationError", "ModelNotFoundError", "ModelQuotaExceededError", "UserError")
+_CONFIGURATION_STATUSES = (401, 402, 403, 404)
 _DEFAULT_RETRY_AFTER_SECONDS = 1
 _MAX_DELTA_CHARACTERS = 32 << 10  # Even with JSON escapes, a chunk stays below its limit of 256 KiB.
 _MCP_KEY = "pawl/idempotencyKey"
@@ -38,12 +41,17 @@ _mcp_calls: contextvars.ContextVar[Counter[str]] = contextvars.ContextVar("pawl.
 
 
 class StepOptions(TypedDict, total=False):
-    """The retries, timeouts and parking of an agent's steps, as in `pawl.step`."""
+    """The retries, timeouts and parking of an agent's steps, as in `pawl.step`.
+
+    In a forward-only function, a failing call waits for a fix. Set on_error to "raise" if a fallback model or an error
+    handler must receive the error instead.
+    """
 
     retries: int | Retries | None
     timeout: Duration | None
     total_timeout: Duration | None
     park: bool
+    on_error: Literal["raise"] | None
 
 
 class Unsupported(PawlError, TypeError):
@@ -78,7 +86,9 @@ class AgentSteps:
     def _declare(self, suffix: str, options: StepOptions | None) -> InlineStep[Any]:
         if suffix not in self.declared:
             strict = None if suffix.startswith("tool") else False  # A prompt may change, even in a strict function.
-            self.declared[suffix] = inline_step(f"{self.name}.{suffix}", strict=strict, **(options or {}))
+            defaults: Record = {name: value for name, value in (options or {}).items() if name != "on_error"}
+            step = self.declared[suffix] = inline_step(f"{self.name}.{suffix}", strict=strict, **defaults)
+            step._raise_errors = step.options(on_error=(options or {}).get("on_error"))._raise_errors
         return self.declared[suffix]
 
 
@@ -240,6 +250,8 @@ def usage_record(input: int, output: int) -> Record:
 def step_failure(error: Exception, kind: str, data: Record, retry_after: float | None, terminal: bool) -> Failure:
     """Converts the error of a framework or a provider. data["status"] is its HTTP status, if it has one."""
     status, message = data.get("status") or 0, message_of(error)
+    if status in _CONFIGURATION_STATUSES or (terminal and kind in _CONFIGURATION_ERRORS):
+        return Defect(message, type=kind, data=data)
     if terminal or (400 <= status < 500 and status not in (408, 409, 429)):
         return Terminal(message, type=kind, data=data)
     if status == 429 or retry_after:

@@ -107,7 +107,7 @@ class AsyncClient(_Connected):
                 idempotency key and other options with `Target.options`.
 
         Raises:
-            PayloadError: An argument is not JSON or is too large.
+            PayloadError: An argument is not JSON, is too large, or does not fit a forward-only function.
             AlreadyExists: The idempotency key is in use.
             NotFound: The target is not registered.
             ClusterError: The request has failed. If `definite` is false, the execution may have started.
@@ -482,6 +482,8 @@ class AsyncClient(_Connected):
         if (request := target._registration()) is not None:
             if request.entity or request.requests:
                 await self._link.require("interaction")
+            if request.forward_only:
+                await self._link.require("forward_only")
             with contextlib.suppress(PermissionDenied):
                 await self._link.call(request)
                 return True
@@ -532,7 +534,7 @@ class Client(_Connected):
                 idempotency key and other options with `Target.options`.
 
         Raises:
-            PayloadError: An argument is not JSON or is too large.
+            PayloadError: An argument is not JSON, is too large, or does not fit a forward-only function.
             AlreadyExists: The idempotency key is in use.
             NotFound: The target is not registered.
             ClusterError: The request has failed. If `definite` is false, the execution may have started.

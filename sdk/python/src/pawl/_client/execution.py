@@ -26,7 +26,7 @@ from pawl._client.records import (
     task_status_name,
     time_of,
 )
-from pawl._client.repairs import Repair, retry_request, send_repair
+from pawl._client.repairs import Repair, resolve_request, retry_request, send_repair
 from pawl._duration import Duration, to_seconds
 from pawl._effects import remaining_effects
 from pawl._errors import ClusterError, ExecutionFailed, PayloadError, cluster_error
@@ -162,7 +162,7 @@ class AsyncExecution(Generic[T]):
     async def why(self) -> list[WaitReason]:
         """Explains why the execution is waiting or has stalled."""
         response = await self._link.call(pb.ExplainExecutionRequest(id=self.id))
-        return [WaitReason(r.kind, r.text, r.ref, time_of(r, "until")) for r in response.reasons]
+        return [WaitReason._of(reason) for reason in response.reasons]
 
     async def stream(self, after: int = 0) -> AsyncGenerator[Chunk, None]:
         """Yields the chunks after a cursor until the execution ends. A failover causes no gap and no duplicate.
@@ -326,8 +326,11 @@ class AsyncExecution(Generic[T]):
         confirm: str = "",
         require_confirmation: bool = False,
         build: str = "",
-    ) -> None:
-        """Runs the calls that failed the execution again with their idempotency keys, and keeps the completed ones.
+    ) -> list[WaitReason]:
+        """Runs stalled or failed calls again with their idempotency keys, and keeps the completed ones.
+
+        A forward-only execution must be open, and takes only a reason. The retry includes its descendants, and returns
+        the first 100 calls that it skips because they need `resolve`. Any other execution must have ended.
 
         Args:
             reason: A note for the execution's history.
@@ -341,9 +344,45 @@ class AsyncExecution(Generic[T]):
 
         Raises:
             Conflict: The plan needs confirmation or has changed. The error's `plan` is the current one.
-            ClusterError: The execution is running or has nothing to retry, or a retry would be unsafe.
+            ClusterError: The execution has the wrong status or nothing to retry, or a retry would be unsafe.
         """
-        await self._repair(retry_request(resume_children, calls, steps), reason, confirm, require_confirmation, build)
+        request = retry_request(resume_children, calls, steps)
+        response = await self._repair(request, reason, confirm, require_confirmation, build)
+        return [WaitReason._of(call) for call in response.skipped]
+
+    async def resolve(
+        self,
+        call: str,
+        *,
+        result: Any = ...,
+        error: str | None = None,
+        again: bool = False,
+        happened: bool = False,
+        not_happened: bool = False,
+        new_work: bool = False,
+        reason: str = "",
+    ) -> None:
+        """Applies exactly one action to a call of a forward-only execution. `why` lists the actions that apply.
+
+        Args:
+            call: The reference name of the call, or `Remedy.call`.
+            result: Completes a waiting call with this value, without running it.
+            error: Fails a waiting call with this message. An empty message delivers the call's last error.
+            again: Runs a waiting call again with its idempotency key.
+            happened: Records that a call with an unknown outcome has had its effect.
+            not_happened: Records that such a call has had no effect.
+            new_work: Runs a call although an equal call of an earlier round has had its effect.
+            reason: A note for the execution's history.
+
+        Raises:
+            ValueError: No action or more than one is set.
+            Conflict: A worker is running the call, or the action does not apply to it.
+        """
+        flags = {"again": again, "happened": happened, "not_happened": not_happened, "new_work": new_work}
+        request = resolve_request(result, error, **flags)
+        request.execution_id, request.call, request.reason = self.id, call, reason
+        await self._link.require("forward_only")
+        await self._write(request)
 
     async def plan_retry(
         self,
@@ -583,11 +622,13 @@ class AsyncExecution(Generic[T]):
         if (await self._write(request)).ignored:
             raise cluster_error("conflict", f"task {ref} has already ended")
 
-    async def _repair(self, request: Repair, reason: str, confirm: str, require_confirmation: bool, build: str) -> None:
+    async def _repair(self, request: Repair, reason: str, confirm: str, require_confirmation: bool, build: str) -> Any:
         request.build = build
         request.execution_id, request.reason = self.id, reason
         request.confirm, request.require_confirmation = confirm, require_confirmation
-        self._position = (await send_repair(self._link, request)).position or self._position
+        response = await send_repair(self._link, request)
+        self._position = response.position or self._position
+        return response
 
     async def _plan(self, request: Repair, build: str) -> RepairPlan:
         request.build = build
@@ -723,6 +764,7 @@ class Execution(Generic[T]):
     resume = blocking(AsyncExecution.resume)
     restart = blocking(AsyncExecution.restart)
     retry = blocking(AsyncExecution.retry)
+    resolve = blocking(AsyncExecution.resolve)
     rerun = blocking(AsyncExecution.rerun)
     plan_restart = blocking(AsyncExecution.plan_restart)
     plan_retry = blocking(AsyncExecution.plan_retry)

@@ -91,6 +91,10 @@ class ExecutionInfo:
     """The newest 100 uncertain calls of all kinds. It is empty in search results."""
     build: str = ""
     """The build that the execution is pinned to, if any."""
+    forward_only: bool = False
+    """Whether the execution has the rules of `pawl.durable`."""
+    stalled_at: str = ""
+    """The name of the step or child at which the execution is stalled, or "$function" for its own code."""
 
     @classmethod
     def _of(cls, x: execution_pb2.Execution) -> Self:
@@ -117,6 +121,8 @@ class ExecutionInfo:
             x.different_inputs,
             tuple(map(UncertainCall._of, x.uncertain_calls)),
             x.build,
+            x.forward_only,
+            x.stalled_at,
         )
 
 
@@ -187,6 +193,35 @@ class Change:
 
 
 @dataclass(frozen=True)
+class Remedy:
+    """The operations that apply to a stall or an unknown outcome in a forward-only execution.
+
+    Attributes:
+        execution_id: The execution to act on, which may be a descendant or the holder of a lock.
+        call: The argument for `Execution.resolve`. It is empty if the function's own code is stalled.
+        name: The name of the step or child.
+        retry: Whether `Execution.retry` continues this work.
+        actions: The keyword arguments that `Execution.resolve` accepts for the call, such as "again".
+        idempotency_key: The key with which you can look up the effect in the other system.
+        error: The type, message and stack of the last error, if there is one.
+    """
+
+    execution_id: str
+    call: str
+    name: str
+    retry: bool
+    actions: tuple[str, ...]
+    idempotency_key: str
+    error: dict[str, Any] = field(hash=False)
+
+    @classmethod
+    def _of(cls, r: execution_pb2.Remedy) -> Self:
+        names = {number: name.lower() for name, number in execution_pb2.ResolveCallRequest.Action.items()}
+        actions = tuple(names[action] for action in r.actions if action in names)
+        return cls(r.execution_id, r.call, r.name, r.retry, actions, r.idempotency_key, object_of(r.error))
+
+
+@dataclass(frozen=True)
 class WaitReason:
     """One reason why an execution or one of its tasks is waiting."""
 
@@ -194,6 +229,11 @@ class WaitReason:
     text: str
     ref: str
     until: datetime | None
+    remedy: Remedy | None = None
+
+    @classmethod
+    def _of(cls, r: execution_pb2.WaitReason) -> Self:
+        return cls(r.kind, r.text, r.ref, time_of(r, "until"), Remedy._of(r.remedy) if r.HasField("remedy") else None)
 
 
 @dataclass(frozen=True)

@@ -4,6 +4,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from pawl._client.link import Link
+from pawl._payload import encode_signal
 from pawl._threads import log
 from pawl.api.v1 import execution_pb2 as pb
 from pawl.api.v1.task_pb2 import ResolveParkedRequest
@@ -17,6 +18,22 @@ _PLAN_FIELDS = frozenset(("dry_run", "confirm", "require_confirmation", "calls",
 def retry_request(resume_children: bool, calls: str | Iterable[str], steps: str | Iterable[str]) -> Repair:
     calls, steps = ([names] if isinstance(names, str) else names for names in (calls, steps))
     return pb.RetryExecutionRequest(resume_subworkflows=resume_children, calls=calls, steps=steps)
+
+
+def resolve_request(result: Any, error: str | None, **flags: bool) -> pb.ResolveCallRequest:
+    """Returns the request for the selected action. Raises ValueError unless exactly one is selected."""
+    for name, flag in flags.items():
+        if not isinstance(flag, bool):
+            raise TypeError(f"{name} is {flag!r}; use True, or omit it")
+    if not isinstance(error, str | None):
+        raise TypeError(f"error has the type {type(error).__name__}; pass the message as a string")
+    actions = {"result": result is not ..., "error": error is not None, **flags}
+    if len(selected := [name for name in actions if actions[name]]) != 1:
+        raise ValueError(
+            f"resolve got {' and '.join(selected) or 'no action'}; set exactly one of {', '.join(actions)}"
+        )
+    text = "" if result is ... else encode_signal(result)
+    return pb.ResolveCallRequest(action=selected[0].upper(), result=text, error=error)
 
 
 async def send_repair(link: Link, request: Repair) -> Any:

@@ -30,6 +30,7 @@ from pawl._replay.records import (
     Call,
     Record,
 )
+from pawl._replay.rules import under_rules
 from pawl._resources import ResourceOption, Resources
 from pawl._targets import Step, declares
 from pawl._values.tags import TAGS_KEY
@@ -95,6 +96,7 @@ def replay(
         return Replay("waiting", reason="the method has not obtained the lock of its entity")
     silence_replays()
     watch_threads()
+    code = under_rules(code, recorded.rules)
     guard_strict_functions([code])
     matcher = RecordingMatcher(declares(steps, functions.values()), code.dropped, recorded, overrides, break_at)
     return _Player(code, recorded, overrides, matcher).play(steps, Resources(resources))

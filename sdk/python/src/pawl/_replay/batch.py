@@ -78,6 +78,7 @@ class Batch:
                 self.failed, scope.failed = self.failed or branch.promise, isinstance(error, Exception)
                 if scope.failed:
                     link_to_batch(error, fork)
+                    machine._repeats.discard_batch(fork, scope)
                 self.close()
                 raise
             finally:

@@ -246,6 +246,45 @@ class _Task(asyncio.Task[Any]):
         return super().remove_done_callback(callback)
 
 
+class _Shield(asyncio.Future[Any]):
+    """The future that asyncio.shield returns in a forward-only execution."""
+
+    inner: object
+
+    def cancel(self, msg: Any = None) -> bool:
+        if canceled := super().cancel(msg):
+            for task, scope in _sources(self.inner):
+                scope.shielded = True
+                # Only the direct task becomes lost. The others pass their outcomes to a future that nobody awaits.
+                direct = task is self.inner and scope is task.branch.scope
+                task.branch.machine._repeats.add_branch(scope, discarded=not direct)
+        return canceled
+
+
+def _sources(future: object) -> Iterator[tuple[_Task, Scope]]:
+    """Yields the tasks and branches whose outcomes a future forwards, through any number of gathers and shields."""
+    if isinstance(future, _Task):
+        for promise in (future.branch.promise, future.wrapped):
+            if promise is not None and promise.opens_scope and promise.scope is not None:
+                yield future, promise.scope
+    for child in (future.inner,) if isinstance(future, _Shield) else getattr(future, "_children", ()):
+        yield from _sources(child)
+
+
+@functools.cache
+def _watch_gather() -> None:
+    """Makes a gather that fails in a forward-only execution discard the outcomes of its other tasks."""
+
+    def set_exception(gather: asyncio.Future[Any], error: BaseException) -> None:
+        asyncio.Future.set_exception(gather, error)
+        if isinstance(loop := gather.get_loop(), EventLoop) and loop.machine.forward_only:
+            for task, scope in _sources(gather):
+                if task.branch.promise.error is not error:
+                    loop.machine._repeats.add_branch(scope, discarded=True)
+
+    vars(asyncio.tasks)["_GatheringFuture"].set_exception = set_exception
+
+
 def waiting_frames() -> Iterator[FrameType]:
     """Yields the frames of the tasks that have started the current task, innermost first.
 
@@ -526,12 +565,18 @@ class EventLoop(_Base):  # type: ignore[misc]
         return self.machine.clock
 
     def create_future(self) -> asyncio.Future[Any]:
-        return asyncio.Future(loop=self)
+        if not self.machine.forward_only or (caller := sys._getframe(1)).f_code is not _SHIELD:
+            return asyncio.Future(loop=self)
+        shield = _Shield(loop=self)
+        shield.inner = caller.f_locals["inner"]
+        return shield
 
     def create_task(
         self, coro: Coroutine[Any, Any, Any], *, name: str | None = None, context: Any = None, **_: Any
     ) -> asyncio.Task[Any]:
         parent, context = current_branch.get(), context.copy() if context else contextvars.copy_context()
+        if self.machine.forward_only:
+            _watch_gather()
         branch = TaskBranch(self, None, context)
         branch.started = True
         branch.task = task = _Task(coro, loop=self, name=name, context=context)

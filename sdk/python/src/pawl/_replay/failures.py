@@ -1,12 +1,30 @@
-"""Finds the failed calls behind an exception, so that one retry repeats all of them."""
+"""Distinguishes bugs from the errors that end a function, and finds the failed calls that have caused an exception."""
 
 from collections.abc import Iterable
 
-from pawl._errors import CallError, Canceled
+from pawl._errors import BadSignal, CallError, Canceled, Terminal
 from pawl._replay.scope import Fork
 
 # The attribute of an exception that lists the errors of each batch in which it has ended an item.
 _BATCHES = "_pawl_batches"
+_MAX_CAUSES = 32
+
+terminal_classes: set[type[Exception]] = set()  # from pawl.terminal_errors
+
+
+class Continue(BaseException):
+    """Carries the new input from continue_with to the top of the function."""
+
+
+def terminal_cause(error: BaseException, depth: int = 0) -> BaseException | None:
+    """Returns the error that ends the function, or None if error is or contains a bug. It follows `raise ... from`."""
+    if isinstance(error, BaseExceptionGroup):
+        causes = [terminal_cause(inner, depth + 1) for inner in error.exceptions]
+        return None if None in causes else next((c for c in causes if isinstance(c, Canceled)), causes[0])
+    if isinstance(error, CallError | Terminal | Continue) or (isinstance(error, BadSignal) and error._ref):
+        return error
+    cause = terminal_cause(error.__cause__, depth + 1) if error.__cause__ and depth < _MAX_CAUSES else None
+    return error if cause is None and isinstance(error, tuple(terminal_classes)) else cause
 
 
 def link_to_batch(error: BaseException, batch: Fork) -> None:

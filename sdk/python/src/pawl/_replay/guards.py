@@ -32,6 +32,9 @@ from pawl._replay.nondeterminism import (
     source_of,
 )
 
+# Receives a function and the frame that looks it up, and returns that function or a wrapper.
+Guard = Callable[[Callable[..., Any], FrameType], Callable[..., Any]]
+
 
 def guard_strict_functions(functions: Iterable[Code]) -> None:
     """Installs the guards permanently if one of the functions is strict. Otherwise it changes nothing."""
@@ -46,8 +49,8 @@ def install_guards() -> None:
     _guard_method(ssl.SSLSocket, "send", Source.NETWORK)
     for name in (*GENERATOR_METHODS, "randbytes"):
         _guard_method(random.SystemRandom, name, Source.RANDOM)
-    _guard_module(os, ["urandom"])
-    _guard_module(random, GENERATOR_METHODS)
+    guard_module(os, ["urandom"], _guard_source)
+    guard_module(random, GENERATOR_METHODS, _guard_source)
     # Functions such as randint call these methods of a private generator, so imported names are also covered.
     for name in GENERATOR_METHODS:
         setattr(shared_generator, name, _wrap(getattr(shared_generator, name), Source.RANDOM))
@@ -65,7 +68,7 @@ class _GuardedMethod:
 
     def __get__(self, instance: object, owner: type | None = None) -> Any:
         method = self._original.__get__(instance, owner)
-        if current_branch.get() is None or _find(self._source, sys._getframe(1)) is None:
+        if current_branch.get() is None or find_on_thread(self._source, sys._getframe(1)) is None:
             return method
         return _wrap(method, self._source)
 
@@ -74,9 +77,9 @@ class _GuardedMethod:
         return self._original(*args, **kwargs)
 
 
-def _guard_module(module: ModuleType, names: Iterable[str]) -> None:
+def guard_module(module: ModuleType, names: Iterable[str], guard: Guard) -> None:
     """Gives the module a class with a property for each name. The module's dictionary does not change."""
-    members: dict[str, Any] = {name: _guarded_function(name) for name in names}
+    members: dict[str, Any] = {name: _guarded_function(name, guard) for name in names}
     # Without a lookup hook, Python 3.14 optimizes a frequent lookup to read the dictionary, and skips the property.
     members["__getattr__"] = lambda self, name: ModuleType.__getattribute__(self, name)
     # cloudpickle recognizes a module by its exact type.
@@ -91,15 +94,18 @@ class _ModuleClass(type):
         return isinstance(instance, ModuleType)
 
 
-def _guarded_function(name: str) -> property:
+def _guard_source(function: Callable[..., Any], caller: FrameType) -> Callable[..., Any]:
+    source = source_of(function)  # A mock is not a source.
+    return function if source is None or find_on_thread(source, caller) is None else _wrap(function, source)
+
+
+def _guarded_function(name: str, guard: Guard) -> property:
     def get(module: ModuleType) -> Any:
         try:
             function = module.__dict__[name]
         except KeyError:
             raise AttributeError(name) from None
-        if current_branch.get() is None or (source := source_of(function)) is None:  # A mock is not a source.
-            return function
-        return function if _find(source, sys._getframe(1)) is None else _wrap(function, source)
+        return function if current_branch.get() is None else guard(function, sys._getframe(1))
 
     def assign(module: ModuleType, value: object) -> None:
         module.__dict__[name] = value
@@ -114,7 +120,9 @@ def _guarded_function(name: str) -> property:
 def _wrap(original: Callable[..., Any], source: Source) -> Callable[..., Any]:
     @functools.wraps(original)
     def guarded(*args: Any, **kwargs: Any) -> Any:
-        if (branch := current_branch.get()) is not None and (use := _find(source, sys._getframe(1))) is not None:
+        if (branch := current_branch.get()) is not None and (
+            use := find_on_thread(source, sys._getframe(1))
+        ) is not None:
             if branch.machine.strict and use.certain:
                 branch.machine.abort(branch, str(use))
             branch.machine.warnings.add(str(use))
@@ -123,6 +131,6 @@ def _wrap(original: Callable[..., Any], source: Source) -> Callable[..., Any]:
     return guarded
 
 
-def _find(source: Source, caller: FrameType) -> Use | None:
+def find_on_thread(source: Source, caller: FrameType) -> Use | None:
     branch = current_branch.get()
     return find_use(source, caller) if branch and branch.machine.thread == threading.get_ident() else None

@@ -11,19 +11,19 @@ from typing import Any, NoReturn
 
 from pawl._context import NO_CONTEXT, current_context
 from pawl._error_report import error_output, error_reason
-from pawl._errors import BadSignal, CallError, Canceled, PayloadError, Terminal
+from pawl._errors import BadSignal, CallError, Canceled, Defect, PayloadError, Terminal
 from pawl._payload import Signature, encode, explain, shorten
 from pawl._replay.arrivals import Arrivals
 from pawl._replay.branches import Branch, CodeSampler, Stop
 from pawl._replay.defaults import decode_input
 from pawl._replay.entity_state import ENTITY_RECORD, EntityState, split_key
 from pawl._replay.entity_version import FIRST_VERSION, StateVersion
-from pawl._replay.failures import failed_calls
+from pawl._replay.failures import Continue, failed_calls, terminal_cause
 from pawl._replay.machine import CLEANUP_CALLS, Machine
 from pawl._replay.matcher import Declares, Matcher
 from pawl._replay.outbox import Ending
-from pawl._replay.records import CANCELED, COMPLETED, RULES, RULES_0_3, Promise, Record
-from pawl._replay.settling import finish_effects, settle
+from pawl._replay.records import CANCELED, COMPLETED, KEYED, RULES, RULES_0_3, Promise, Record
+from pawl._replay.settling import finish_effects, refuse_unfinished_work, settle
 from pawl._threads import log
 from pawl._tracing import NO_TRACE, TraceContext, attach_trace
 from pawl.api.v1.function_pb2 import CallNote, FunctionRules, RecordedCall
@@ -31,15 +31,9 @@ from pawl.api.v1.function_pb2 import CallNote, FunctionRules, RecordedCall
 # A function stalls if it runs for this long without waiting for a call.
 BLOCK_SECONDS = 10
 BLOCKED = f"the function blocked for {BLOCK_SECONDS}s outside a step; move I/O, locks and long computations into a step"
-_MAX_CAUSES = 32
 _MAX_UNHANDLED = 1000  # the server's limit for FailFunction.unhandled
 
 current_invocation: contextvars.ContextVar["Invocation | None"] = contextvars.ContextVar("pawl.function", default=None)
-terminal_classes: set[type[Exception]] = set()  # from pawl.terminal_errors
-
-
-class Continue(BaseException):
-    """Carries the new input from continue_with to the top of the function."""
 
 
 @dataclass(frozen=True)
@@ -64,6 +58,10 @@ class Code:
     @functools.cached_property
     def selected_rules(self) -> FunctionRules:
         return RULES[self.rules or "0.4"]
+
+    @property
+    def forward_only(self) -> bool:
+        return self.rules == "0.6"
 
     def rules_warning(self, behavior: str) -> str:
         """Returns a warning if the function relies on a default that differs between releases."""
@@ -144,7 +142,7 @@ class Invocation:
         ending = await self._run(branch)
         self.machine.enter(branch)
         for promise in self.unread:
-            if isinstance(promise.error, Exception) and _terminal(promise.error) is None:
+            if isinstance(promise.error, Exception) and terminal_cause(promise.error) is None:
                 log.error("a branch failed, and the function never read its result", exc_info=promise.error)
         self.machine.drop_signals()
         self.machine.end(ending)
@@ -208,21 +206,23 @@ class Invocation:
         if machine.forced or ((skipped or machine.skipped_work or continues) and machine.misses_cancellation(branch)):
             await settle(branch)
             return Ending("canceled")
+        if machine.forward_only:
+            refuse_unfinished_work(branch)
         if continues:
             machine.abandoned.before_continue(machine)
-            if machine.strict and machine._repeats.unanswered:
+            if machine.strict and machine._repeats.unanswered and not machine.forward_only:
                 _warn_of_unknown_outcome(self.code.name, min(machine._repeats.unanswered)[0])
             machine.enter(branch)
             machine.drop_all()
         return ending
 
     async def _conclude(self, branch: Branch, error: BaseException) -> Ending:
-        cause = _terminal(error)
+        cause = terminal_cause(error)
         if isinstance(cause, Continue):
             return await self._succeed(branch, Ending("continue", cause.args[0], compensations=self.code.on_continue))
         if not self.machine.forced:
             cleanup = self._cleanup_calls(error)
-            if cause is None or (isinstance(cause, BadSignal) and self.machine.matcher.past() and not cleanup):
+            if self._is_bug(cause, bool(cleanup)):
                 self.machine.outbox.extend(CallNote(ref=record.ref, kind=CallNote.CLEANUP) for record in cleanup)
                 reason = f"the function raised an exception that is not terminal: {explain(error)}"
                 self.machine.abort(branch, reason, error=error)
@@ -240,6 +240,14 @@ class Invocation:
             ending.cause, *others = dict.fromkeys([*causes, *self._unread_failures()])
             ending.unhandled = tuple(others[:_MAX_UNHANDLED])
         return ending
+
+    def _is_bug(self, cause: BaseException | None, ran_cleanup: bool) -> bool:
+        machine = self.machine
+        if isinstance(cause, BadSignal):
+            return machine.forward_only if ran_cleanup else machine.matcher.past()
+        if isinstance(cause, Canceled) and machine.forward_only and not machine.cancellations:
+            return any(r.ref == cause.ref and r.kind in KEYED for r in machine.matcher.loaded)  # Old code stopped it.
+        return cause is None or (machine.forward_only and isinstance(cause, Defect))
 
     def _unread_failures(self) -> Iterator[str]:
         """Yields the failed calls whose errors no code has received, unless the code has given up on them."""
@@ -264,17 +272,6 @@ class Invocation:
         self.machine.outbox.append(note)
         self.machine.replay_again = True
         self.machine.abort(branch, f"the function rejects the {error}")
-
-
-def _terminal(error: BaseException, depth: int = 0) -> BaseException | None:
-    """Returns the error that ends the function, or None if error is or contains a bug. It follows `raise ... from`."""
-    if isinstance(error, BaseExceptionGroup):
-        causes = [_terminal(inner, depth + 1) for inner in error.exceptions]
-        return None if None in causes else next((c for c in causes if isinstance(c, Canceled)), causes[0])
-    if isinstance(error, CallError | Terminal | Continue) or (isinstance(error, BadSignal) and error._ref):
-        return error
-    cause = _terminal(error.__cause__, depth + 1) if error.__cause__ and depth < _MAX_CAUSES else None
-    return error if cause is None and isinstance(error, tuple(terminal_classes)) else cause
 
 
 def _is_given_up(promise: Promise) -> bool:

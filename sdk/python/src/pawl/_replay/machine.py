@@ -1,6 +1,7 @@
 """One run of a function, from its first line until it ends or is unloaded."""
 
 import contextvars
+import re
 import sys
 import threading
 from collections import deque
@@ -14,7 +15,7 @@ from pawl._replay.arrivals import Arrivals
 from pawl._replay.batch import NO_SCHEDULE, Schedule
 from pawl._replay.branches import Body, Branch, CodeSampler, InlineBranch, Runnable, ThreadBranch, start_turn
 from pawl._replay.event_loop import EventLoop, TaskBranch
-from pawl._replay.failures import link_to_batch
+from pawl._replay.failures import link_to_batch, terminal_cause
 from pawl._replay.journal import Journal
 from pawl._replay.matcher import Matcher
 from pawl._replay.outbox import Ending, Queue, before_stall, newest_first
@@ -34,6 +35,7 @@ from pawl._replay.records import (
     MESSAGE_WAITS,
     OPEN,
     RULES_0_4,
+    RULES_0_6,
     SLEEP,
     VALUE,
     Call,
@@ -56,6 +58,8 @@ _MAX_EVICTIONS = 100
 _DELIVERED = Promise()
 # The attribute of an exception that lists the effects which were called while it was in flight.
 CLEANUP_CALLS = "_pawl_cleanup_calls"
+# The end of a stall reason that does not apply to a forward-only execution.
+_RERUN_ADVICE = re.compile(r", or (terminate the execution and )?rerun [a-z ]+$")
 
 
 class Machine:
@@ -115,6 +119,7 @@ class Machine:
         "schedule",
         "strict",
         "unread_errors",
+        "unwinding_bug",
     )
 
     def __init__(self, matcher: Matcher, calls: Sequence[RecordedCall], known: int, asynchronous: bool) -> None:
@@ -133,6 +138,7 @@ class Machine:
         self.sampler: CodeSampler | None = None
         self.received = 0  # the highest entry that has been delivered
         self.unread_errors: dict[Promise, BaseException] = {}  # of branches whose outcome no code has read
+        self.unwinding_bug = False  # In a forward-only execution, the last error of a branch was not terminal.
         self.outbox: Queue = deque()
         self.ending: Ending | None = None
         self.fault = ""  # the reason for a stall
@@ -199,6 +205,7 @@ class Machine:
     def stall(self, reason: str, mismatch: bool = False, error: BaseException | None = None) -> None:
         """Records the first fault, and makes all branches end. Any thread may call it."""
         if not self.stopping:
+            reason = _RERUN_ADVICE.sub("", reason) if self.forward_only else reason
             self.fault, self.mismatch, self.fault_error, self.stopping = reason, mismatch, error, True
 
     def refuse_to_guess(self, reason: str) -> None:
@@ -211,6 +218,10 @@ class Machine:
         valid = (self._ambiguous or not self.mismatch) and self._verify()
         self.outbox = before_stall(self.outbox) if valid else deque()
         self.replay_again &= valid
+
+    @property
+    def forward_only(self) -> bool:
+        return self.rules == RULES_0_6
 
     @property
     def canceled(self) -> bool:
@@ -328,6 +339,8 @@ class Machine:
         if keyed and promise.record is not None:
             self._repeats.add_key(call, promise.record)
         if self.strict and call.scope is not None:
+            if call.scope.fork is not None and self.forward_only and promise.record is not None:
+                self._repeats.track(call, promise.record)
             for scope in call.scope.lineage():
                 if scope.lost:
                     self._repeats.add_unknown(promise, scope)
@@ -362,7 +375,7 @@ class Machine:
             self.refuse_to_guess(refused_join(refused))
             return
         if self.strict and call.strict and (earlier := self._repeats.unknown_equal(call)):
-            self.refuse_to_guess(ambiguous_repeat(call, earlier))
+            self.refuse_to_guess(ambiguous_repeat(call, earlier, self.forward_only))
             return
         self.matcher.name_new_call(call)
         if call.kind == COMPENSATION:
@@ -470,8 +483,10 @@ class Machine:
             scope.ended, scope.failed = True, error is not None
         if error is None or fork is None or branch.canceled:
             return
+        self.unwinding_bug = self.forward_only and terminal_cause(error) is None
         if branch.promise.opens_scope:
             link_to_batch(error, fork)
+            self._repeats.discard_batch(fork, scope)
         # The code receives the errors of a batch together, unless the function is already failing.
         if not fork.started or (branch.doomed and fork.errors is not None):
             self.unread_errors[branch.promise] = error
@@ -742,7 +757,8 @@ class Machine:
                 self._repeats.add_unknown(promise)
         elif record.kind == SLEEP and record.outcome == COMPLETED:
             self.clock = max(self.clock, call.clock + call.millis / 1000)
-        if call.compensated_by and not record.compensated_by and (undo := declared_registration(call, record)):
+        declared_later = call.compensated_by and not record.compensated_by
+        if declared_later and (undo := declared_registration(call, record, self.forward_only)):
             try:
                 self._bind(undo)
             except Stall as stall:

@@ -122,6 +122,8 @@ def _add(report: AdvanceReport, call: Call) -> None:
         message.inline = True
     if call.strict and call.kind != COMPENSATION:
         message.strict = True
+    if call.raise_errors:
+        message.raise_errors = True
     if call.repeats or call.conflict:
         message.repeats, message.conflict = call.repeats, call.conflict
     if call.may_repeat:

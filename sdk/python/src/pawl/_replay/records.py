@@ -34,8 +34,8 @@ CALLBACK_ID = "callback.id"
 FINISHED_RUN = "a recorded run of the agent"  # starts the reason for a stall, which pawl.check recognizes
 
 PROTOCOL = 2
-RULES_0_3, RULES_0_4 = pb.FUNCTION_RULES_V0_3, pb.FUNCTION_RULES_V0_4
-RULES = {"0.3": RULES_0_3, "0.4": RULES_0_4}
+RULES_0_3, RULES_0_4, RULES_0_6 = pb.FUNCTION_RULES_V0_3, pb.FUNCTION_RULES_V0_4, pb.FUNCTION_RULES_V0_6
+RULES = {"0.3": RULES_0_3, "0.4": RULES_0_4, "0.6": RULES_0_6}
 # The values of the option message_order, with the server feature that each needs.
 MESSAGE_ORDERS = {"arrival": "repairs", "code": "message_order"}
 
@@ -111,6 +111,7 @@ class Call:
     handler: bool = False
     position: int = 0  # the matcher's position at a new effect
     ref_tag: str = ""  # ends the reference name of a new call; matching ignores it
+    raise_errors: bool = False
 
     @property
     def address(self) -> Address:

@@ -6,13 +6,15 @@ from typing import Any
 from pawl._replay.records import CANCELED, CHILD, COMPENSATION, COMPLETED, Call, Promise, Record, Stall
 
 
-def declared_registration(call: Call, record: Record) -> Call | None:
+def declared_registration(call: Call, record: Record, forward_only: bool) -> Call | None:
     """Returns the registration for a call that was recorded before it declared its compensation, if it needs one."""
     child = call.kind == CHILD
     if call.repeats or record.outcome == CANCELED or (child and record.outcome != COMPLETED):
         return None
     undo = Call(COMPENSATION, call.compensated_by, call.input, call.digest, domain=call.domain, child=child)
     undo.scope, undo.joined, undo.seen_failure = call.scope, call.joined, call.seen_failure
+    if forward_only and not child:
+        undo.replaces = record.ref
     return undo
 
 

@@ -1,7 +1,7 @@
 """Decides whether a call repeats an earlier call of the same run."""
 
-from pawl._replay.records import CHILD, KEYED, Call, Promise, Record, Stall, work_of
-from pawl._replay.scope import Address, Scope, encloses, in_different_items
+from pawl._replay.records import CHILD, COMPLETED, KEYED, OPEN, Call, Promise, Record, Stall, work_of
+from pawl._replay.scope import Address, Fork, Scope, encloses, in_different_items
 
 
 class Repeats:
@@ -36,21 +36,50 @@ class Repeats:
             for owned in promise.branch.owned:
                 self.add_unknown(owned, lost)
 
+    def track(self, call: Call, record: Record) -> None:
+        """Lists a call in its enclosing branches, because the code may never receive their outcomes."""
+        for scope in call.scope.lineage() if call.scope else ():
+            if (fork := scope.fork) is None:
+                return
+            if fork.errors is not None and not scope.last_call:
+                fork.scopes.append(scope)
+            scope.last_call = record.ref
+            scope.calls.append(((*work_of(call), call.digest), record, call.address))
+            if scope.discarded or fork.errors:
+                self.add_branch(scope, discarded=True)
+
+    def add_branch(self, scope: Scope, discarded: bool) -> None:
+        """Treats all tracked calls of a branch as unknown: permanently if it is discarded, or else while it is lost."""
+        scope.discarded |= discarded
+        for key, record, address in scope.calls:
+            self._unknown.setdefault(key, []).append((record, address, scope))
+        scope.calls.clear()
+
+    def discard_batch(self, batch: Fork, failed: Scope) -> None:
+        """Discards the other items of a batch that raises the error of one item."""
+        while batch.scopes:
+            if (scope := batch.scopes.pop()) is not failed:
+                self.add_branch(scope, discarded=True)
+
     def unknown_equal(self, call: Call) -> Record | None:
         """Returns an earlier, equal call whose outcome is unknown, unless a key or an item distinguishes the two."""
         if not self._unknown or call.key or not (earlier := self._unknown.get((*work_of(call), call.digest))):
             return None
         for record, address, lost in reversed(earlier):
             unknown = lost is None or (lost.lost and not lost.supervised and not encloses(lost.address, call.address))
+            if lost is not None and lost.discarded and not encloses(lost.address, call.address):
+                unknown |= record.outcome in (OPEN, COMPLETED) or record.unknown_outcome
             if unknown and not in_different_items(address, call.address):
                 return record
         return None
 
 
-def ambiguous_repeat(call: Call, earlier: Record) -> str:
+def ambiguous_repeat(call: Call, earlier: Record, forward_only: bool) -> str:
     """Returns the reason why a strict function stalls."""
     remedy = f"call {call.name}.options(key=...) with the same key to retry it, or with another key for new work"
-    if call.kind not in KEYED:  # The recorded child has no key that a later call could join.
+    if call.kind not in KEYED and forward_only:
+        remedy = f"wait for the earlier child; for separate work, use {call.name}.options(key=...) only in the new call"
+    elif call.kind not in KEYED:  # The recorded child has no key that a later call could join.
         remedy = (
             "to retry the child, remove the repeat, let the function fail, and run `pawl execution retry`; "
             f"for separate work, use {call.name}.options(key=...) only in the new call"

@@ -2,6 +2,9 @@
 
 A profile function observes the calls on the function's own thread. That makes the code several times slower, so each
 function has a budget of events.
+
+A read of the clock stalls a forward-only execution. That must not depend on the budget, so a function has no limit if
+it may bypass the guards of clock.py.
 """
 
 import contextvars
@@ -16,6 +19,7 @@ from types import FrameType
 from typing import Any
 
 from pawl._replay.branches import current_branch
+from pawl._replay.clock import reaches_unguarded_clock
 from pawl._replay.invocation import Code
 from pawl._replay.machine import Machine
 from pawl._replay.nondeterminism import (
@@ -62,7 +66,10 @@ class Samplers:
     def attach(self, functions: Mapping[str, Code]) -> dict[str, Code]:
         """Returns copies of the functions with their samplers."""
         for queue, code in functions.items():
-            self._samplers.setdefault(queue, Sampler(self._events, self._replays, partial(self._warn, code.name)))
+            if queue not in self._samplers:
+                self._samplers[queue] = Sampler(self._events, self._replays, partial(self._warn, code.name))
+                if code.forward_only and reaches_unguarded_clock(code):
+                    self._samplers[queue].remove_limit()
         return {queue: replace(code, sampler=self._samplers[queue]) for queue, code in functions.items()}
 
     def _warn(self, function: str, use: Use) -> None:
@@ -82,6 +89,9 @@ class Sampler:
         self._events, self._replays, self._on_clock = events, replays, on_clock
         self._remaining, self._period_start = events, time.monotonic()
         self._profile = self._observe  # Each lookup of a method would return another object.
+
+    def remove_limit(self) -> None:
+        self._events, self._remaining, self._replays = sys.maxsize, sys.maxsize, True
 
     def has_budget(self) -> bool:
         if self._remaining <= 0 and (now := time.monotonic()) - self._period_start >= _PERIOD_SECONDS:
@@ -121,6 +131,9 @@ class Sampler:
                 return
             if source is not Source.CLOCK:
                 branch.machine.warnings.add(str(use))
+            elif branch.machine.forward_only:
+                self.remove_limit()
+                branch.machine.stall(str(use))
             elif self._on_clock is not None:  # The warnings of a machine would keep its execution on its build.
                 self._on_clock(use)
         except Exception:  # The function would receive the exception, for example from a log handler.

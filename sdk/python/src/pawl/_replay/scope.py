@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from pawl._replay.records import Record
 
 _MAX_LEVELS = 16  # the server's limit; deeper branches share the enclosing scope
 
@@ -39,16 +42,20 @@ class Scope:
 
     __slots__ = (
         "address",
+        "calls",
+        "discarded",
         "ended",
         "failed",
         "fork",
         "handles",
         "joined",
+        "last_call",
         "lost",
         "opened",
         "parent",
         "path",
         "seen",
+        "shielded",
         "supervised",
     )
 
@@ -64,6 +71,11 @@ class Scope:
         self.lost = False  # The code has stopped waiting for it, and has not read its outcome since.
         self.supervised = False  # An agent framework runs it, and still uses its outcome after it is lost.
         self.ended = self.failed = False
+        # Only a forward-only execution uses the next four attributes.
+        self.calls: list[tuple[tuple[str, int, int], Record, Address]] = []  # see Repeats.track
+        self.last_call = ""  # the reference name of its newest step, task or child
+        self.discarded = False  # Its outcome goes to a batch that has failed, or to a future that nobody awaits.
+        self.shielded = False  # asyncio.shield has kept it running after a timeout or a cancellation.
         if fork is not None and level is not None:
             parent = self.parent = fork.parent
             self.path, self.address = (*parent.path, level), (*parent.address, (level.id, level.item))
@@ -88,7 +100,7 @@ class Scope:
 class Fork:
     """The point at which a scope opens a single branch or a batch."""
 
-    __slots__ = ("address", "errors", "inherited", "level", "parent", "repaired", "started")
+    __slots__ = ("address", "errors", "inherited", "level", "parent", "repaired", "scopes", "started")
 
     def __init__(self, parent: Scope, position: int, items: int, handles: int) -> None:
         parent.opened += 1
@@ -97,6 +109,7 @@ class Fork:
         self.address: Address = (*parent.address, (parent.opened, 0))
         self.inherited = parent.joined, parent.seen, handles
         self.started = 0  # the number of items
+        self.scopes: list[Scope] = []  # in a forward-only execution, the items that have made calls
         self.errors: list[BaseException] | None = None  # set for a batch that raises only its first error
         self.repaired: bool = parent.fork is not None and parent.fork.repaired  # It or an outer batch was retried.
 

@@ -5,7 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
+from pawl._errors import Dropped
+from pawl._payload import explain
 from pawl._replay.branches import Branch
+from pawl._replay.failures import terminal_cause
 from pawl._replay.records import CANCELED, CHILD, DETACHED, DROPPED, EFFECTS, OPEN, RULES_0_3, Interrupt, Promise
 
 if TYPE_CHECKING:
@@ -45,7 +48,7 @@ def wind_down(branch: Branch) -> bool:
     if not effects and not branch.shields:
         return False
     for promise in effects:
-        if promise.owner is branch:
+        if promise.owner is branch and not branch.machine.unwinding_bug:  # Fixed code would still need the effect.
             _interrupt(branch.machine, promise)
     branch.winding_down = True
     return True
@@ -132,3 +135,19 @@ async def finish_effects(current: Branch) -> bool:
             await machine.wait(current, promise)
             skipped |= not promise.dropped and promise.record is not None and promise.record.outcome == CANCELED
     machine.abort(current, "a branch keeps calling steps after the function has returned; cancel it, or wait for it")
+
+
+def refuse_unfinished_work(current: Branch) -> None:
+    """Stalls a forward-only execution whose return would hide a bug in a branch, or stop a branch halfway."""
+    machine = current.machine
+    for error in machine.unread_errors.values():
+        if terminal_cause(error) is None and not isinstance(error, Dropped):
+            machine.abort(current, f"a branch raised an exception that is not terminal: {explain(error)}", error=error)
+    for branch in machine.branches:
+        scope, stopped = branch.scope, branch.canceled or branch.winding_down
+        if scope.last_call and not stopped and (branch.shields or scope.shielded or scope.discarded):
+            machine.refuse_to_guess(
+                f"the function ends, which would abandon a task halfway, after its call {scope.last_call}; "
+                "keep the task or future in a variable, and wait for it before the function returns or continues"
+            )
+            current.quit()

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from typing import Any, TypeVar, overload
 
 from pawl._context import NO_CONTEXT
-from pawl._errors import ClusterError, PayloadError, Terminal, cluster_error
+from pawl._errors import ClusterError, Defect, DefectAfterEffect, PayloadError, cluster_error
 from pawl._payload import decoder_of, encode, encode_signal, size_of, to_json
 from pawl._replay.records import Closure
 from pawl._threads import engine, log
@@ -191,7 +191,9 @@ def mask_callback_urls(current: Attempt, output: str) -> str:
     """Masks the attempt's callback tokens as the server does, so that a replay gets the same result."""
     for url in list(current._callback_urls.values()):
         if output == encode(url):
-            raise Terminal("a step cannot return a callback URL; pass the handle to the step that sends the URL")
+            raise DefectAfterEffect(
+                "a step cannot return a callback URL; pass the handle to the step that sends the URL"
+            )
         output = output.replace(url.rpartition(".")[2], "***")
     return output
 
@@ -214,7 +216,7 @@ def checkpoint(value: Any = ...) -> None:
     """
     current, text = _current("pawl.checkpoint"), "" if value is ... else encode_signal(value)
     if text and in_transaction.get():
-        raise Terminal("a transactional step cannot save a checkpoint value, because a rollback would not undo it")
+        raise Defect("a transactional step cannot save a checkpoint value, because a rollback would not undo it")
     if (size := size_of(text)) > _MAX_CHECKPOINT_BYTES:
         raise PayloadError(f"the checkpoint has {size} bytes; at most {_MAX_CHECKPOINT_BYTES} are allowed")
     if current._ended:

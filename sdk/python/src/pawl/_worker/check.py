@@ -18,6 +18,7 @@ from pawl._replay.invocation import BLOCK_SECONDS, BLOCKED, Code, Invocation, si
 from pawl._replay.machine import Machine
 from pawl._replay.matcher import Declares
 from pawl._replay.records import CHILD, FINISHED_RUN, RULES_0_3
+from pawl._replay.rules import under_rules
 from pawl._replay.sampler import TEST_EVENTS, Samplers
 from pawl._targets import declares
 from pawl._threads import log
@@ -28,6 +29,8 @@ from pawl.api.v1.execution_pb2 import GetExecutionRequest
 from pawl.api.v1.function_pb2 import FunctionRules, ListCallsRequest
 
 _REJECTED_TOOL_CALL = re.compile(r"the agent now rejects the tool call ([^#,]+)")
+_STAYS_CLASSIC = "the code is forward-only, but the execution keeps its classic rules, so a failing step still ends it"
+_STAYS_FORWARD = "the code is classic, but the execution stays forward-only, so a failing step waits instead of raising"
 _UNDECLARED_METHOD = "the method is not declared, so this call would block its key; keep the method, or cancel the call"
 
 
@@ -42,7 +45,8 @@ class Finding:
     stalls: bool
     """If false, a call has changed arguments, or the execution would make a new call or fail at a past point.
 
-    It is also false if a masked tool argument prevents the check, or if a stored field seems to be renamed.
+    It is also false if a masked tool argument prevents the check, if a stored field seems to be renamed, or if the
+    execution is classic and the code is forward-only, or the reverse.
     """
     reason: str
 
@@ -88,6 +92,8 @@ def check(*declarations: Declaration | type, query: str = "", client: Client | N
                     stalls, reason = _replay(client, code, found.id, declares(steps, functions.values()), warnings)
             if reason:
                 findings.append(Finding(found.id, name, stalls, reason))
+            if code and code.forward_only != found.forward_only:
+                findings.append(Finding(found.id, name, False, _STAYS_CLASSIC if code.forward_only else _STAYS_FORWARD))
         for warning in warnings.values():
             log.warning("%s", warning)
     return [*findings, *_check_entities(client, list(functions.values()), query)]
@@ -125,7 +131,7 @@ def _replay(client: Client, code: Code, id: str, known_names: Declares, warnings
     # A method that waits for its entity has no state yet, so only its input can be checked.
     if code.entity is not None and not any(record.ref == ENTITY_RECORD for record in records):
         return False, _input_problem(code, execution.input, page.rules or code.selected_rules)
-    invocation = Invocation(code, id, execution.input, records, known, known_names)
+    invocation = Invocation(under_rules(code, page.rules), id, execution.input, records, known, known_names)
     invocation.context = freeze_context(execution.context)
     machine, idle, turns = invocation.machine, threading.Event(), -1
     invocation.quiet, machine.on_idle = True, idle.set

@@ -17,6 +17,7 @@ from pawl._replay.invocation import BLOCK_SECONDS, BLOCKED, Code, Invocation
 from pawl._replay.machine import Machine
 from pawl._replay.records import OPEN, PROTOCOL, Closure, Record
 from pawl._replay.records import Stall as Mismatch
+from pawl._replay.rules import under_rules
 from pawl._worker.job import Job, StepCode
 from pawl._worker.stall import Stall
 from pawl.api.v1.function_pb2 import FUNCTION_RULES_UNSPECIFIED, InlineCaller, Journal, RecordedCall
@@ -81,7 +82,7 @@ class ClosureLookup:
         elif not any(call.ref == self._job.attempt.ref and call.outcome == OPEN for call in self._records):
             self._work_stream.finish(self._job, ProgressReport(callback_seconds=1))  # The call has just been dropped.
         else:
-            self._work_stream.engine.background(self._find(code))
+            self._work_stream.engine.background(self._find(under_rules(code, self._rules)))
 
     async def _find(self, code: Code) -> None:
         machine, record = await self._replay(code, stop_at_call=True)

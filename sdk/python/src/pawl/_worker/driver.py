@@ -17,6 +17,7 @@ from pawl._replay.invocation import BLOCK_SECONDS, BLOCKED, Code, Invocation
 from pawl._replay.machine import Machine
 from pawl._replay.records import CANCELLATION, PROTOCOL, SLEEP, STEP, Call, Closure
 from pawl._replay.records import Stall as Mismatch
+from pawl._replay.rules import under_rules
 from pawl._replay.sampler import recent_warnings
 from pawl._threads import log
 from pawl._worker.attempt import Attempt
@@ -72,7 +73,7 @@ class Driver:
         self._sent: list[Call] = []
         self._records: list[RecordedCall] | None = None  # the pages of the current read
         self._records_known = 0
-        self._rules = code.selected_rules  # A read replaces them with those of the execution.
+        self._rules = job.rules or code.selected_rules  # A read replaces them with those of the execution.
         self._reported = 0  # the highest entry that the server has mentioned
         self._gap_since = self._idle_since = 0.0
         self._deadline = math.inf
@@ -415,7 +416,7 @@ class Driver:
         attempt = Attempt(execution, task_id, call.name, call.ref, 1, receipt.lease, key, {}, channel)
         attempt.context = self.job.attempt.context
         job = self.steps[call.ref] = Job(code, attempt, call.input, receipt.response_millis / 1000)
-        job.caller = self
+        job.caller, job.rules = self, self._rules
         job.trace = receipt.traceparent or self.job.trace[0], self.job.trace[1]
         if call.closure is not None:
             attempt._closure, job.release = call.closure, self.pin()
@@ -453,6 +454,7 @@ class Driver:
 
     def _load(self, records: list[RecordedCall], known: int, code_order: bool = False) -> None:
         work_stream, execution = self._work_stream, self.job.attempt.execution_id
+        self._code = under_rules(self._code, self._rules)
         invocation = Invocation(
             self._code,
             execution,

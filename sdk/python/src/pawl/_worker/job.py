@@ -14,14 +14,27 @@ from typing import TYPE_CHECKING, Any
 
 from pawl._context import current_context
 from pawl._error_report import error_output, error_reason
-from pawl._errors import ClusterError, Failure, LeaseLost, PayloadError, RetryAfter, Snooze, Terminal, cluster_error
+from pawl._errors import (
+    ClusterError,
+    Defect,
+    DefectAfterEffect,
+    Failure,
+    LeaseLost,
+    PayloadError,
+    RetryAfter,
+    Snooze,
+    Terminal,
+    cluster_error,
+)
 from pawl._payload import LossyValue, Signature, TooLarge, encode, explain, message_of
 from pawl._replay.invocation import Code
+from pawl._replay.records import RULES_0_6
 from pawl._resources import current_resources
 from pawl._threads import run_in_thread
 from pawl._tracing import NO_TRACE, TraceContext, attach_trace
 from pawl._worker import middleware
 from pawl._worker.attempt import Attempt, current_attempt, mask_callback_urls
+from pawl.api.v1.function_pb2 import FUNCTION_RULES_UNSPECIFIED, FunctionRules
 from pawl.api.v1.worker_pb2 import FailReport, ProgressReport, Report, ReturnReport
 
 if TYPE_CHECKING:
@@ -77,6 +90,7 @@ class Job:
     inline: bool = False  # The task is a queued call of an inline step.
     value_seed: bytes = b""
     entity_state: str = ""
+    rules: FunctionRules = FUNCTION_RULES_UNSPECIFIED  # of the execution
     first_checkpoint: str = ""  # the checkpoint with which the step started
     trace: TraceContext = NO_TRACE
     queued_call: bool = False  # A function called the step through its queue, possibly from other code.
@@ -234,7 +248,7 @@ def _success(work_stream: WorkStream, job: Job, code: StepCode, value: Any) -> V
         work_stream.step_log.warn(code.name, text, code.name, job.attempt.execution_id, error)
     except Exception as error:  # A serializer or a computed field may raise anything.
         if code.inline and isinstance(error, TooLarge):
-            raise Terminal(f"the result of {code.name} is too large: {error}", type="TooLarge") from None
+            raise DefectAfterEffect(f"the result of {code.name} is too large: {error}", type="TooLarge") from None
         problem = str(error) if isinstance(error, PayloadError) else explain(error)
         raise _UnusableResult(f"output: {problem}", type="Error") from None
     return Completion(mask_callback_urls(job.attempt, output) if job.attempt._callback_urls else output)
@@ -260,6 +274,8 @@ def _failure(work_stream: WorkStream, job: Job, error: BaseException) -> Verdict
     report.terminal = isinstance(error, Terminal)
     report.code_mismatch = isinstance(error, _CodeMismatch)
     report.unusable_result = isinstance(error, _UnusableResult)
+    if isinstance(error, Defect) and job.rules == RULES_0_6:
+        report.terminal = report.code_mismatch = report.unusable_result = isinstance(error, DefectAfterEffect)
     if isinstance(error, RetryAfter) and error.seconds > 0:
         report.retry_after_millis = math.ceil(min(error.seconds, 2**31) * 1000)
     return report

@@ -151,7 +151,7 @@ class Registration:
             try:
                 if function.strict or function.rules == "0.3":
                     await channel.require("repairs")
-                await _require_message_order(channel, function)
+                await _require_features(channel, function)
                 await self._send_function(channel, request)
             except ClusterError as error:
                 error.message = f"register function {function.name}: {error.message}"
@@ -168,7 +168,7 @@ class Registration:
         try:
             await channel.require("builds")
             for function, _ in self._functions:
-                await _require_message_order(channel, function)
+                await _require_features(channel, function)
             response = await channel.call(request)
         except ClusterError as error:
             error.message = f"register build {self._build}: {error.message}"
@@ -225,6 +225,8 @@ class Registration:
                 log.warning("%s", declaration.warning)
 
 
-async def _require_message_order(channel: Channel, function: Function[..., Any, Any]) -> None:
+async def _require_features(channel: Channel, function: Function[..., Any, Any]) -> None:
+    if function._forward_only:
+        await channel.require("forward_only")
     if function.message_order is not None:
         await channel.require(MESSAGE_ORDERS[function.message_order])

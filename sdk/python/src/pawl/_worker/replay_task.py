@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from pawl._errors import LeaseLost, NotFound, from_detail
 from pawl._replay.comparison import Comparison
 from pawl._replay.invocation import BLOCKED, Code, Invocation
+from pawl._replay.rules import under_rules
 from pawl._replay.sampler import TEST_EVENTS, Sampler
 from pawl._worker.closure_lookup import read_report, replay_until_idle
 from pawl._worker.job import Completion, Job, Verdict
@@ -54,8 +55,12 @@ class ReplayTask:
     async def _compare(self) -> Verdict:
         work_stream, code, first, request = self._work_stream, self._code, self._pages[0], json.loads(self._job.input)
         calls = [call for page in self._pages for call in page.calls]
+        code = under_rules(code, first.rules)
         # Without guards, only a sampler finds the network I/O and the random values that must prevent a move.
-        code = replace(code, sampler=None if code.strict else Sampler(TEST_EVENTS, replays=True))
+        # It also finds the stored references to the clock that would stall a forward-only execution.
+        code = replace(
+            code, sampler=None if code.strict and not code.forward_only else Sampler(TEST_EVENTS, replays=True)
+        )
         comparison = Comparison(work_stream.declares, code.dropped, calls)
         invocation = Invocation(code, request["executionId"], first.caller.input, calls, first.entries, comparison)
         invocation.context, invocation.clock, invocation.quiet = self._job.attempt.context, work_stream.clock, True

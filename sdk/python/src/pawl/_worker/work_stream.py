@@ -483,7 +483,7 @@ class WorkStream:
             return
         job = Job(code, attempt, task.input, task.response_millis / 1000, task.step, task.replay)
         job.queued_call = job.wraps and not task.definition == ref == name  # A job has the name of its step.
-        job.value_seed, attempt.compensated_key = task.value_seed, task.compensated_key
+        job.value_seed, job.rules, attempt.compensated_key = task.value_seed, task.rules, task.compensated_key
         attempt.context, attempt._checkpoint = freeze_context(task.context), task.checkpoint
         job.trace, job.entity_state, job.inline = (task.traceparent, task.tracestate), task.entity_state, task.inline
         if self.leaving:

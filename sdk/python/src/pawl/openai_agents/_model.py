@@ -29,7 +29,7 @@ from pawl._agents.steps import (
     usage_record,
 )
 from pawl._agents.tool_calls import tool_calls
-from pawl._errors import Failure, StepFailed, Terminal
+from pawl._errors import Defect, Failure, StepFailed, Terminal
 from pawl._in_function import raise_if_canceled
 from pawl._payload import MASKED_KEY
 from pawl.openai_agents._events import DELTAS, OPTIONAL, rebuild_events
@@ -267,7 +267,7 @@ def _convert_errors() -> Iterator[None]:
     except agents.ModelRefusalError as error:
         raise Terminal(error.refusal, type="ModelRefusalError") from None
     except agents.UserError as error:
-        raise Terminal(error.message, type="UserError") from None
+        raise Defect(error.message, type="UserError") from None
     except Exception as error:
         if not isinstance(status := getattr(error, "status_code", None), int):
             raise

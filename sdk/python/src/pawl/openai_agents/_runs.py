@@ -21,8 +21,8 @@ from pawl._errors import PawlError
 from pawl._in_function import terminal_errors
 from pawl._replay.branches import current_branch
 from pawl._replay.event_loop import TaskBranch
+from pawl._replay.failures import terminal_classes
 from pawl._replay.future import enter
-from pawl._replay.invocation import terminal_classes
 from pawl.openai_agents._copies import AgentCopies, output_guardrails
 from pawl.openai_agents._events import DELTAS
 from pawl.openai_agents._hooks import check_hooks

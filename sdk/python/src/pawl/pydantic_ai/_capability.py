@@ -29,7 +29,7 @@ from pawl._agents.steps import (
     tool_scope,
 )
 from pawl._calls import invocation_of, now, replaying, uuid
-from pawl._errors import Canceled, Terminal
+from pawl._errors import Canceled, DefectAfterEffect
 from pawl._in_function import terminal_errors
 from pawl._inline import InlineStep
 from pawl._replay.event_loop import DirectExecutor
@@ -74,7 +74,7 @@ class PawlDurability(BaseDurabilityCapability[Any]):
         durable_unit_noun="step",
         durable_container_noun="function",
         codec=JSON_CODEC,
-        serialization_failure=lambda error: Terminal(f"the result is not JSON: {error}", type="PayloadError"),
+        serialization_failure=lambda error: DefectAfterEffect(f"the result is not JSON: {error}", type="PayloadError"),
         toolset_lifecycles={"function": "enter-always", "mcp": "enter-outside-durable", "dynamic": "enter-never"},
         unsupported_runtime_toolset_kinds=frozenset({"function", "mcp", "dynamic"}),
         cancellation_error_types=(Canceled,),

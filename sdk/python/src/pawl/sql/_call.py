@@ -8,7 +8,7 @@ import uuid
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from pawl._errors import PayloadError, Terminal
+from pawl._errors import Defect, PayloadError
 from pawl._origin import Origin
 from pawl._payload import explain
 from pawl._targets import Step, step
@@ -45,9 +45,7 @@ def key_of(declared: AnyStep) -> Iterator[str]:
     attempt = current_attempt.get()
     leased = attempt if attempt and attempt.lease else None
     if in_transaction.get() or (leased and leased.step not in (declared.name, *declared.was)):
-        raise Terminal(
-            f"the transactional step {declared.name} cannot run inside another step; call it from a function"
-        )
+        raise Defect(f"the transactional step {declared.name} cannot run inside another step; call it from a function")
     token = in_transaction.set(True)
     try:
         yield leased.idempotency_key if leased else str(uuid.uuid4())

@@ -7,7 +7,7 @@ from sqlalchemy import Connection, text
 from sqlalchemy.exc import DBAPIError
 from sqlalchemy.orm import Session
 
-from pawl._errors import Terminal
+from pawl._errors import Defect, DefectAfterEffect, Terminal
 from pawl._targets import compensated_steps
 from pawl._worker.attempt import attempt
 from pawl.sql import _catalog, _lease
@@ -29,10 +29,10 @@ class StepSession(Session):
     """A session whose transaction only the SDK can end."""
 
     def commit(self) -> None:
-        raise Terminal("a transactional step cannot commit; call tx.flush(), or return")
+        raise Defect("a transactional step cannot commit; call tx.flush(), or return")
 
     def rollback(self) -> None:
-        raise Terminal("a transactional step cannot roll back; raise an exception, or use tx.begin_nested()")
+        raise Defect("a transactional step cannot roll back; raise an exception, or use tx.begin_nested()")
 
 
 def configure(connection: Connection, isolation: str | None = None) -> None:
@@ -58,7 +58,7 @@ def begin(tx: Session, key: str) -> str | None:
     if stored is None:
         if getattr(tx.connection().connection.driver_connection, "in_transaction", None) is False:
             tx.execute(text("DELETE FROM pawl_steps WHERE key = :key"), {"key": key})
-            raise Terminal("the SQLite connection is in autocommit mode; remove autocommit from connect_args")
+            raise Defect("the SQLite connection is in autocommit mode; remove autocommit from connect_args")
         tx.execute(text("SAVEPOINT pawl_step"))  # It disappears if the body runs COMMIT or ROLLBACK.
     return stored
 
@@ -69,7 +69,7 @@ def commit(tx: Session, key: str, result: str) -> None:
     except DBAPIError as error:
         if _MISSING_SAVEPOINT.isdisjoint(_codes(error)):
             raise
-        raise Terminal(_ENDED) from None
+        raise DefectAfterEffect(_ENDED) from None
     connection, table = tx.connection(), _table_of(tx)
     with table.initial_role(connection):
         connection.execute(table.statement(_STORE), {"key": key, "result": result})
@@ -79,7 +79,7 @@ def commit(tx: Session, key: str, result: str) -> None:
 
 def committed(tx: Session) -> bool:
     if not (key := attempt().compensated_key):
-        raise Terminal("committed works only in a compensation that is declared on its step")
+        raise Defect("committed works only in a compensation that is declared on its step")
     connection, table = tx.connection(), _table_of(tx)
     with table.initial_role(connection):
         if _claim(connection, table, key, ""):
@@ -88,10 +88,10 @@ def committed(tx: Session) -> bool:
     steps = compensated_steps.get(attempt().step, {})
     if plain := [name for name, step in steps.items() if not step._transactional]:
         advice = "give it a separate compensation that does not call committed"
-        raise Terminal(f"committed has no answer, because the step {plain[0]} is not transactional; {advice}")
+        raise Defect(f"committed has no answer, because the step {plain[0]} is not transactional; {advice}")
     if not steps:
         advice = f"import the transactional step that has compensation={attempt().step} in this worker"
-        raise Terminal(f"committed has no answer, because the compensated step is unknown; {advice}")
+        raise Defect(f"committed has no answer, because the compensated step is unknown; {advice}")
     return False
 
 
@@ -105,7 +105,7 @@ def _claim(connection: Connection, table: _catalog.Table, key: str, result: str 
             error.add_detail(table.explain_absence())
         raise
     if (stored := connection.execute(table.statement(_READ), {"key": key}).scalar_one()) is None:
-        raise Terminal(_ENDED)
+        raise DefectAfterEffect(_ENDED)
     return str(stored)
 
 
