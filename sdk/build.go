@@ -75,7 +75,7 @@ func (r registration) sendBuild(ctx context.Context, handlers map[string]*handle
 	for _, name := range slices.Sorted(maps.Keys(handlers)) {
 		h := handlers[name]
 		if h.function != nil {
-			if err := r.client.requireMessageOrder(ctx, h.function); err != nil {
+			if err := r.client.requireRules(ctx, h.function); err != nil {
 				return fmt.Errorf("register build %s: %w", r.build, err)
 			}
 			req.Functions = append(req.Functions, r.buildFunction(h.function))

@@ -10,6 +10,7 @@ import (
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/sdk/internal/replay"
+	"github.com/pawlhq/pawl/sdk/internal/stepbug"
 )
 
 // Errors of the calls in a function. Test for them with errors.Is.
@@ -157,7 +158,8 @@ func (e *CallError) failedCalls(unread []*replay.Future) (cause string, others [
 
 // SignalError is the error of a wait whose signal does not fit the requested type. The signal is
 // consumed, so the function can wait for the next one. If the function returns the error, the server
-// marks the signal as rejected and the call waits again. A function that has called a step since the error fails instead.
+// marks the signal as rejected and the call waits again. If it has called a step since the error, a classic function
+// fails instead, and a forward-only function stalls.
 type SignalError struct {
 	Name    string
 	Payload json.RawMessage // as it was sent
@@ -205,6 +207,13 @@ type resultError struct{ error }
 func (e *resultError) Unwrap() error { return e.error }
 
 func unusableResult(err error) error { return &resultError{&mismatchError{Terminal(err)}} }
+
+// isDecision reports whether the application, and not the SDK, has made a step's error terminal.
+func isDecision(err error) bool {
+	_, terminal := errors.AsType[*terminalError](err)
+	_, mismatch := errors.AsType[*mismatchError](err)
+	return terminal && !mismatch && stepbug.HandlingOf(err) == 0
+}
 
 // describedError is the error of a step, with the details to report.
 type describedError struct {

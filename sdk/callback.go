@@ -12,6 +12,7 @@ import (
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/sdk/internal/replay"
 	"github.com/pawlhq/pawl/sdk/internal/schema"
+	"github.com/pawlhq/pawl/sdk/internal/stepbug"
 )
 
 // localCallbackURL is the URL of all callbacks under WithLocalAttempt. Its host is reserved, and never resolves.
@@ -38,7 +39,7 @@ func NewCallback[T any](c *Context, opts ...WaitOption) *Callback[T] {
 		call.Validated = true
 	}
 	delivery := &replay.Options{Validate: validateValue[T]}
-	if c.code != nil && c.code.strict {
+	if c.strict {
 		delivery.Validate = validateRequired[T]
 	}
 	callback := &Callback[T]{Future: waitForMessage[T](c, call, delivery, opts)}
@@ -89,7 +90,7 @@ func (h CallbackHandle) URL(ctx context.Context) (string, error) {
 		return j.callbacks.add(h, resp.Url), nil
 	}
 	if errors.Is(err, ErrNotFound) || fault(err).Code == codeMalformed { // A retry would use the same handle.
-		err = Terminal(err)
+		err = stepbug.Mark(stepbug.Retry, Terminal(err))
 	}
 	return "", fmt.Errorf("get the callback URL: %w", err)
 }
@@ -144,7 +145,7 @@ func (u *callbackURLs) maskResult(output string) (string, error) {
 	defer u.mu.Unlock()
 	for _, url := range u.urls {
 		if text == url {
-			return "", Terminal(errors.New("the step returns a callback URL, but its token is never stored; pass the handle to the step that sends the URL"))
+			return "", stepbug.Mark(stepbug.Park, Terminal(errors.New("the step returns a callback URL, but its token is never stored; pass the handle to the step that sends the URL")))
 		}
 	}
 	return masked, nil

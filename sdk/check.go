@@ -21,7 +21,7 @@ type Finding struct {
 	Execution, Function string
 	// Stalls reports that the execution would stall. Otherwise it would make a call at a point that it
 	// has already passed, use a record that has other arguments, reject a signal, or fail.
-	// It is also false if a stored field seems to be renamed.
+	// It is also false if a stored field seems to be renamed, or if only the rules differ.
 	Stalls bool
 	Reason string
 }
@@ -39,7 +39,8 @@ func (f Finding) String() string {
 // ds is empty. It runs no step and changes nothing, so CI can call it before a deployment. query has
 // the form of Search.Query, and may be empty. As in Worker.Add, ds must include the steps.
 //
-// An open execution of a version that ds lacks is a finding. Masked fields are hidden from the replay.
+// An open execution of a version that ds lacks is a finding. So is a classic execution of forward-only code, and the
+// reverse, because an execution keeps its rules. Masked fields are hidden from the replay.
 // The client's logger gets a warning for each function whose behaviour depends on Rules or MessageOrder, but that
 // does not set the option.
 // If the source of the functions is available, it also gets a warning for each line that reads the system clock.
@@ -121,10 +122,30 @@ func (w *Worker) check(ctx context.Context, e *apiv1.Execution) (Finding, error)
 	if err != nil {
 		return finding, err
 	}
+	if finding = w.checkReplay(h, past); finding.Reason == "" {
+		finding.Stalls, finding.Reason = false, rulesDifference(past.rules, h.function)
+	}
+	return finding, nil
+}
+
+// rulesDifference returns "" unless exactly one of an execution and its code is forward-only.
+func rulesDifference(rules apiv1.FunctionRules, f *functionCode) string {
+	switch {
+	case rules == rules06 && !f.forwardOnly():
+		return "the execution stays forward-only, although the code declares a classic function"
+	case (rules == rules03 || rules == rules04) && f.forwardOnly():
+		return "the execution keeps the classic rules, so a failing step can still end it and run its compensations"
+	}
+	return ""
+}
+
+// checkReplay runs the function of h against the records of an execution.
+func (w *Worker) checkReplay(h *handler, past history) Finding {
+	finding := Finding{Execution: past.execution, Function: h.function.name}
 	config := w.replayConfig()
-	config.DependsOnRules = w.rulesWarning(h, e.Id)
-	config.DependsOnOrder = w.messageOrderWarning(h, e.Id)
-	config.WaitsForSeveralNames = w.codeOrderWarning(h, past, e.Id)
+	config.DependsOnRules = w.rulesWarning(h, past.execution)
+	config.DependsOnOrder = w.messageOrderWarning(h, past.execution)
+	config.WaitsForSeveralNames = w.codeOrderWarning(h, past, past.execution)
 	c := h.function.load(past, config, slog.New(slog.DiscardHandler))
 	defer c.unload()
 	m := c.machine
@@ -133,25 +154,25 @@ func (w *Worker) check(ctx context.Context, e *apiv1.Execution) (Finding, error)
 		// The call is delayed or queued and has no state, so the run has only decoded its input.
 		fail := m.Ending().GetFail()
 		if fail != nil && strings.Contains(past.input, `"***"`) {
-			w.client.log.Warn("check cannot read a masked input, which may cause this error", "execution", e.Id, "reason", fail.Reason)
+			w.client.log.Warn("check cannot read a masked input, which may cause this error", "execution", past.execution, "reason", fail.Reason)
 		} else if fail != nil {
 			finding.Stalls, finding.Reason = false, "the function fails: "+fail.Reason
 		}
-		return finding, nil
+		return finding
 	}
 	if finding.Reason = m.Fault(); finding.Reason != "" {
 		finding.Stalls = m.FaultKind() != replay.RejectedSignal
 		if cause := m.FaultCause(); cause.Panic != nil {
 			finding.Reason += "\n" + cause.Stack
 		}
-		return finding, nil
+		return finding
 	}
 	m.NoteUnawaitedChildren()
 	finding.Stalls, finding.Reason = false, m.Change()
 	if fail := m.Ending().GetFail(); finding.Reason == "" && fail != nil && (m.Past() || len(past.calls) == 0) {
 		finding.Reason = "the function fails: " + fail.Reason
 	}
-	return finding, nil
+	return finding
 }
 
 // history reads the input and the recorded calls of an execution.

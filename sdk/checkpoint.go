@@ -8,6 +8,7 @@ import (
 	"time"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/sdk/internal/stepbug"
 	"github.com/pawlhq/pawl/sdk/internal/txcontext"
 )
 
@@ -33,7 +34,7 @@ func Checkpoint(ctx context.Context, value any) error {
 	text, err := encodeValue(value, true)
 	switch {
 	case value != nil && txcontext.Active(ctx):
-		err = Terminal(errors.New("a transactional step cannot save a checkpoint value, because a rollback would not undo it"))
+		err = stepbug.Mark(stepbug.Retry, Terminal(errors.New("a transactional step cannot save a checkpoint value, because a rollback would not undo it")))
 	case s == nil:
 		err = ErrNoTask
 	case txcontext.Active(ctx):

@@ -21,6 +21,7 @@ type Context struct {
 	machine   *replay.Machine
 	code      *functionCode
 	rules     apiv1.FunctionRules
+	strict    bool // the code is strict, or the execution is forward-only
 	execution string
 	log       *slog.Logger
 	unloaded  chan struct{}
@@ -49,7 +50,7 @@ type history struct {
 	execution, input string
 	calls            []*apiv1.RecordedCall
 	known            uint32
-	rules            apiv1.FunctionRules // unspecified until the function has reported
+	rules            apiv1.FunctionRules // unspecified if the first report will select them
 	codeOrder        bool                // see Journal.CodeOrder
 	requestContext   map[string]string
 	entityState      string // empty unless the execution is a method that has the entity's lock
@@ -74,7 +75,8 @@ func (f *functionCode) load(h history, config replay.Config, log *slog.Logger) *
 		c.entity = &entityRun{stored: h.entityState, fresh: fresh}
 	}
 	c.rules = cmp.Or(h.rules, f.rules, rules04)
-	config.Input, config.Dropped, config.Strict, config.Rules = input, f.dropped, f.strict, c.rules
+	c.strict = f.strict || c.forwardOnly()
+	config.Input, config.Dropped, config.Strict, config.Rules = input, f.dropped, c.strict, c.rules
 	config.Body = func() {
 		body := c.machine.SpawnMain(func() (any, error) { return f.run(c, input) })
 		end := c.conclude(body, fresh)
@@ -149,7 +151,8 @@ func (c *Context) exitOn(err error) {
 
 // Compensate registers a step that undoes earlier work. The server records it with its arguments. If the
 // execution fails, times out or is canceled, the server runs the registered steps one after another, newest
-// first. A compensation that fails does not stop the others. See also CompensatedBy.
+// first. In a forward-only function, a failing compensation waits for an operator, and so do the older ones. In a
+// classic function, it does not stop the others. See also CompensatedBy.
 func Compensate[In, Out any](c *Context, s *Step[In, Out], in In) {
 	if c.machine.Enter() != nil {
 		return
@@ -157,6 +160,7 @@ func Compensate[In, Out any](c *Context, s *Step[In, Out], in In) {
 	if s.key != nil {
 		c.machine.Stall("the compensation " + s.name + " cannot have a key; remove WithKey")
 	}
+	c.checkCompensationPolicy(s.name, s.raise)
 	call := c.newCall(s.target(), in)
 	call.Kind, call.CompensatedBy = apiv1.CallKind_CALL_KIND_COMPENSATION, ""
 	c.machine.Register(call, &s.options.Options)

@@ -1,6 +1,6 @@
 // Package pawl is the Go SDK for Pawl. It starts executions, waits for their results, and runs
 // workers for their tasks. A workflow is either a JSON definition or a durable function: see
-// NewFunction, NewStep and Serve.
+// NewDurable, NewStep and Serve.
 //
 // Options in code set the defaults of a step (Retries, StepTimeout) and the triggers of a function (Cron, OnEvent).
 // WithResource, WithMiddleware, WithRequestContext and NewTaskLogHandler connect steps to the application. A long step

@@ -95,7 +95,7 @@ type Method[In, Out any] struct{ callee callee }
 
 // NewMethod declares the method TYPE.NAME of an entity, typically as a package variable. f follows the rules of
 // NewFunction, but cannot use ContinueWith. The options are StrictFunction, Rules, MessageOrder, Version, Dropped,
-// OnEvent and Tool.
+// OnEvent and Tool. With Rules("0.6"), the method is forward-only, and has the settings of NewDurable.
 //
 // The changes that f makes to the state commit together with its result. If the call fails or is canceled, the state
 // is unchanged. The entity stays locked while f sleeps or is stalled, so reject a call with Terminal, and use
@@ -120,10 +120,8 @@ func NewMethod[S, In, Out any](e *Entity[S], name string, f func(*Context, *S, I
 		c.checkRenamedFields()
 		return encodeOutput(f(c, state, in))
 	}
-	for _, opt := range opts {
-		opt(code)
-	}
-	if err := checkMethod(name, code, reflect.TypeFor[In]()); err != nil {
+	code.checkInput = validateMethodInput[In]
+	if err := cmp.Or(code.configure(reflect.TypeFor[In](), opts), checkMethod(name, code, reflect.TypeFor[In]())); err != nil {
 		panic(fmt.Sprintf("pawl: %s: method %q of entity %s: %v", code.location, name, e.name, err))
 	}
 	prepareTriggers[In](code)
@@ -213,6 +211,13 @@ func encodeMethodInput(key string, in any) (string, error) {
 	}
 	members[entityKeyField], _ = json.Marshal(key) // A string always encodes.
 	return encodeValue(members, false)
+}
+
+// validateMethodInput returns an error if a result of encodeMethodInput does not fit In.
+func validateMethodInput[In any](input string) error {
+	members := parseObject(input)
+	delete(members, entityKeyField)
+	return validateValue[In](members.String())
 }
 
 // decodeMethodInput reverses encodeMethodInput, and stores the key in c.entity.

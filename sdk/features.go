@@ -17,6 +17,7 @@ const (
 	featureBuilds                = "builds"
 	featureCheckpoints           = "checkpoints"
 	featureCompensationSelection = "compensation_selection"
+	featureForwardOnly           = "forward_only"
 	featureInlineSteps           = "inline_steps"
 	featureInteraction           = "interaction"
 	featureMessageOrder          = "message_order"
@@ -65,12 +66,27 @@ func (c *Client) require(ctx context.Context, feature string) error {
 
 func describeFeature(feature string) string {
 	switch feature {
+	case featureForwardOnly:
+		return "forward-only functions"
 	case featureRepairs:
 		return "repair plans, parking, step keys, conflict options, rules and strict functions"
 	case featureInteraction:
 		return "requests, entities, callbacks and call options"
 	}
 	return strings.ReplaceAll(feature, "_", " ")
+}
+
+// requireRules returns an error if the cluster would ignore the function's rules or its message order.
+func (c *Client) requireRules(ctx context.Context, f *functionCode) error {
+	switch {
+	case f.forwardOnly(): // A feature implies the older ones.
+		return c.require(ctx, featureForwardOnly)
+	case f.strict, f.rules == rules03:
+		if err := c.require(ctx, featureRepairs); err != nil {
+			return err
+		}
+	}
+	return c.requireMessageOrder(ctx, f)
 }
 
 // requireCalls returns an error unless the cluster supports all calls.

@@ -34,7 +34,9 @@ type functionCode struct {
 	rules      apiv1.FunctionRules // unspecified unless Rules has set it
 	// messageOrder is empty unless MessageOrder has set it.
 	messageOrder string
-	// checkInput returns an error if an input does not fit. It is nil for a method.
+	settings     *apiv1.FunctionSettings // nil for a classic function
+	err          error                   // of the first invalid option
+	// checkInput returns an error if an input does not fit. It is nil for the mock of a remote function.
 	checkInput func(input string) error
 	// run decodes the input, runs the body and encodes its result.
 	run func(c *Context, input string) (output string, err error)
@@ -54,7 +56,8 @@ func Dropped(steps ...string) FunctionOption {
 	return func(f *functionCode) { f.dropped = append(f.dropped, steps...) }
 }
 
-// NewFunction declares a durable function, typically as a package variable. name is the name of its workflow. The
+// NewFunction declares a classic function, typically as a package variable. Prefer NewDurable, unless operators must
+// be able to rerun or restart its executions. name is the name of its workflow. The
 // options are StrictFunction, Rules, MessageOrder, Version, Dropped, OnContinue, Cron, OnEvent and Tool.
 //
 // f may run again from its first line at any time. In such a replay, calls that have ended return their
@@ -66,8 +69,8 @@ func Dropped(steps ...string) FunctionOption {
 func NewFunction[In, Out any](name string, f func(*Context, In) (Out, error), opts ...FunctionOption) *Function[In, Out] {
 	code := &functionCode{name: name, version: 1, location: declarationLocation(), run: functionBody(f)}
 	code.entry = reflect.ValueOf(f).Pointer()
-	for _, opt := range opts {
-		opt(code)
+	if err := code.configure(reflect.TypeFor[In](), opts); err != nil {
+		panic(fmt.Sprintf("pawl: %s: function %s: %v", code.location, name, err))
 	}
 	code.checkInput = validateValue[In]
 	prepareTriggers[In](code)
@@ -155,17 +158,21 @@ func (f *Function[In, Out]) Execution(c *Client, id string) *Execution[Out] {
 // Call runs f as a child of the calling function, and returns its result. If the child does not complete, or the
 // caller is canceled, the error is a *CallError.
 func (f *Function[In, Out]) Call(c *Context, in In) (Out, error) {
-	return invoke[Out](c, f.target(apiv1.CallKind_CALL_KIND_CHILD, true), in)
+	return invoke[Out](c, f.target(apiv1.CallKind_CALL_KIND_CHILD), in)
 }
 
 // Go is like Call, but does not wait for the result.
 func (f *Function[In, Out]) Go(c *Context, in In) *Future[Out] {
-	return launch[Out](c, f.target(apiv1.CallKind_CALL_KIND_CHILD, true), in)
+	return launch[Out](c, f.target(apiv1.CallKind_CALL_KIND_CHILD), in)
 }
 
 // Detach starts an execution of f that outlives the calling function, and returns its id.
 func (f *Function[In, Out]) Detach(c *Context, in In) (string, error) {
-	return detach(c, f.target(apiv1.CallKind_CALL_KIND_START, true), in)
+	return detach(c, f.target(apiv1.CallKind_CALL_KIND_START), in)
+}
+
+func (f *Function[In, Out]) target(kind apiv1.CallKind) target {
+	return target{kind: kind, name: f.Name, version: f.Version, wrapAll: true, function: f.code}
 }
 
 func (f *Function[In, Out]) handlers() []*handler {
@@ -177,21 +184,21 @@ func (f *Function[In, Out]) handlers() []*handler {
 
 // Call runs the workflow as a child of the calling function, and returns its output.
 func (d Definition[In, Out]) Call(c *Context, in In) (Out, error) {
-	return invoke[Out](c, d.target(apiv1.CallKind_CALL_KIND_CHILD, false), in)
+	return invoke[Out](c, d.target(apiv1.CallKind_CALL_KIND_CHILD), in)
 }
 
 // Go is like Call, but does not wait for the output.
 func (d Definition[In, Out]) Go(c *Context, in In) *Future[Out] {
-	return launch[Out](c, d.target(apiv1.CallKind_CALL_KIND_CHILD, false), in)
+	return launch[Out](c, d.target(apiv1.CallKind_CALL_KIND_CHILD), in)
 }
 
 // Detach starts an execution of the workflow that outlives the calling function, and returns its id.
 func (d Definition[In, Out]) Detach(c *Context, in In) (string, error) {
-	return detach(c, d.target(apiv1.CallKind_CALL_KIND_START, false), in)
+	return detach(c, d.target(apiv1.CallKind_CALL_KIND_START), in)
 }
 
-func (d Definition[In, Out]) target(kind apiv1.CallKind, wrapAll bool) target {
-	return target{kind: kind, name: d.Name, version: d.Version, wrapAll: wrapAll}
+func (d Definition[In, Out]) target(kind apiv1.CallKind) target {
+	return target{kind: kind, name: d.Name, version: d.Version}
 }
 
 // executionRef is the result of a detached start or a sent signal.

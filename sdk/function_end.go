@@ -14,8 +14,8 @@ func (*continueError) Error() string {
 }
 
 // ContinueWith returns an error that makes the function start again with new input, when the function
-// returns it. The execution keeps its id, state and unread signals, and deletes all records. OnContinue
-// determines whether it keeps its compensations.
+// returns it. The execution keeps its id, state and unread signals, and deletes all records. A forward-only function
+// discards its compensations. For a classic function, see OnContinue.
 func ContinueWith(in any) error { return &continueError{in} }
 
 // ContinuePolicy determines how ContinueWith treats the compensations that have been recorded so far.
@@ -65,18 +65,23 @@ func (c *Context) conclude(body *replay.Future, fresh bool) *apiv1.AdvanceReport
 		return c.endWithError(body, fresh)
 	}
 	if c.entity != nil {
-		body.Err = Terminal(errors.New("a method of an entity cannot use ContinueWith; return, and start the next call with Detach"))
+		const problem = "a method of an entity cannot use ContinueWith; return, and start the next call with Detach"
+		if c.forwardOnly() {
+			m.Stall(problem)
+		}
+		body.Err = Terminal(errors.New(problem))
 		return c.endWithError(body, fresh)
 	}
 	input, err := encodeValue(next.input, true)
 	if err != nil {
 		m.Stall("input of ContinueWith: " + err.Error())
 	}
+	c.checkArguments(c.code, input)
 	if !m.Drain(body) || !m.Aware(body) {
 		return c.endCanceled()
 	}
 	m.CheckConsumedMessages()
-	if step := m.UnansweredStep(); step != "" {
+	if step := m.UnansweredStep(); step != "" && !c.forwardOnly() {
 		c.log.Warn("function continues with new input while the outcome of a step is unknown, and the next round gets new idempotency keys; "+
 			"repeat the step in a loop, or in a child with a key", "function", c.code.name, "step", step)
 	}
@@ -102,6 +107,10 @@ func (c *Context) endWithError(body *replay.Future, fresh bool) *apiv1.AdvanceRe
 	case call != nil, payload != nil, terminal:
 	case signal != nil && signal.wait != nil:
 		m.RejectSignal(signal.wait, validText(shorten(signal.Err.Error())))
+		if c.forwardOnly() {
+			m.StallAfterError(body, "the function returned the error of an invalid signal after another call; "+
+				"wait for the next signal, or wrap the error with Terminal: "+err.Error())
+		}
 	default:
 		m.StallAfterError(body, "the function returned an error that is not terminal: "+describeError(err).summary())
 	}

@@ -1,7 +1,6 @@
 package pawl
 
 import (
-	"cmp"
 	"container/list"
 	"context"
 	"errors"
@@ -82,7 +81,7 @@ func (r *functionRun) drive(ctx context.Context) {
 	if hook, t := r.lane.worker.settings.BeginMethod, r.job.task; hook != nil && t.EntityState != "" {
 		hook(t.ExecutionId, t.Definition)
 	}
-	r.loadStart, r.history.entityState = time.Now(), r.job.task.EntityState
+	r.loadStart, r.history.entityState, r.history.rules = time.Now(), r.job.task.EntityState, r.job.task.Rules
 	if r.job.task.Replay {
 		r.read(0, 0)
 	} else {
@@ -322,7 +321,7 @@ func (r *functionRun) sendAdvance(a *apiv1.AdvanceReport, locals int) {
 	case err != nil:
 		r.handBack()
 	default:
-		a.Rules, a.Strict = cmp.Or(r.context.code.rules, rules04), r.context.code.strict
+		a.Rules, a.Strict = r.context.reportedRules(), r.context.strict
 		a.CodeOrder = r.context.code.messageOrder == codeOrder
 		r.lane.sendRequest(r, &apiv1.Report{What: &apiv1.Report_Advance{Advance: a}}, locals)
 	}

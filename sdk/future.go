@@ -31,10 +31,12 @@ type target struct {
 	name      string
 	step      *stepOptions // nil for other kinds
 	version   int
-	wrapAll   bool    // see encodeValue
-	domain    *string // nil unless InDomain has set it
-	key       *string // nil unless WithKey has set it
-	notStrict bool    // for a task; a step has its options
+	wrapAll   bool          // see encodeValue
+	domain    *string       // nil unless InDomain has set it
+	key       *string       // nil unless WithKey has set it
+	notStrict bool          // for a task; a step has its options
+	raise     bool          // see OnError
+	function  *functionCode // nil unless the program declares the child
 }
 
 // newCall encodes a call. Arguments that cannot be stored are a bug, so they stall the function.
@@ -47,6 +49,8 @@ func (c *Context) newCall(t target, in any) *apiv1.NewCall {
 		input = "{}"
 	}
 	call := &apiv1.NewCall{Kind: t.kind, Name: t.name, Input: input, Digest: digest(input), Version: int32(t.version)}
+	call.RaiseErrors = t.raise && c.reportedRules() == rules06
+	c.checkArguments(t.function, input)
 	if t.step != nil {
 		c.checkDeclaredOnce(t.name, t.step)
 		call.CompensatedBy = t.step.compensation

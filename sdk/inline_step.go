@@ -8,6 +8,7 @@ import (
 	"reflect"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/sdk/internal/stepbug"
 )
 
 // InlineStep is a step whose body is a closure in the code of a function. The cluster stores its result and an optional
@@ -27,7 +28,7 @@ func NewInlineStep[Out any](name string, opts ...StepOption) *InlineStep[Out] {
 }
 
 // Call runs f as a step, and returns its result; see Step.Call. Outside a function, it only calls f. A result above
-// 10 MiB fails the call with the error type TooLarge.
+// 10 MiB parks the call of a forward-only function, and fails any other call with the error type TooLarge.
 //
 // input may be nil. Replays, policies and a declared compensation use it as the step's arguments. Calls with equal
 // inputs differ only by their order, so put the values that identify the call into input.
@@ -101,7 +102,7 @@ func (s *InlineStep[Out]) body(f func(context.Context) (Out, error)) taskBody {
 		}
 		err = fmt.Errorf("result of the inline step %s: %w", s.step.name, err)
 		if _, large := errors.AsType[payloadSizeError](err); large { // The size depends on the data, so the function may handle it.
-			return "", Terminal(&Failure{Type: "TooLarge", Message: err.Error()})
+			return "", stepbug.Mark(stepbug.Park, Terminal(&Failure{Type: "TooLarge", Message: err.Error()}))
 		}
 		return "", unusableResult(err)
 	}

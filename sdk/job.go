@@ -9,6 +9,7 @@ import (
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/sdk/internal/replay"
+	"github.com/pawlhq/pawl/sdk/internal/stepbug"
 )
 
 // functionRef is the reference name of the task that runs a function's code.
@@ -69,7 +70,9 @@ func (j *job) execute(ctx context.Context) *apiv1.Report {
 	expired := err != nil && errors.Is(context.Cause(ctx), errInvocationEnded)
 	switch {
 	case err == nil && len(output) > maxOutput:
-		r.What = failed(fmt.Errorf("output has %d bytes; at most %d are allowed", len(output), maxOutput), true)
+		fail := failed(fmt.Errorf("output has %d bytes; at most %d are allowed", len(output), maxOutput), true)
+		j.waitAfterBug(fail.Fail, stepbug.Park)
+		r.What = fail
 	case err == nil:
 		r.What = &apiv1.Report_Complete{Complete: &apiv1.CompleteReport{Output: output}}
 	case errors.Is(err, ErrAbandon):
@@ -85,6 +88,7 @@ func (j *job) execute(ctx context.Context) *apiv1.Report {
 		fail := failed(err, terminal)
 		_, fail.Fail.CodeMismatch = errors.AsType[*mismatchError](err)
 		_, fail.Fail.UnusableResult = errors.AsType[*resultError](err)
+		j.waitAfterBug(fail.Fail, stepbug.HandlingOf(err))
 		if described, ok := errors.AsType[*describedError](err); ok {
 			fail.Fail.Reason, fail.Fail.Output = described.details.summary(), described.details.output()
 		}
@@ -95,6 +99,17 @@ func (j *job) execute(ctx context.Context) *apiv1.Report {
 		r.What = fail
 	}
 	return r
+}
+
+// waitAfterBug changes a terminal failure that the SDK has created, so that the call of a forward-only function waits.
+func (j *job) waitAfterBug(fail *apiv1.FailReport, handling stepbug.Handling) {
+	switch {
+	case j.task.Rules != rules06:
+	case handling == stepbug.Retry:
+		fail.Terminal = false
+	case handling == stepbug.Park:
+		fail.CodeMismatch, fail.UnusableResult = true, true
+	}
 }
 
 // guarded runs the handler and turns a panic into an error.

@@ -135,7 +135,7 @@ func (l *lane) startStep(r *functionRun, call *apiv1.NewCall, receipt *apiv1.Cal
 	j := &job{worker: l.worker, lane: l, handler: l.handlers[call.Name], caller: r, task: &apiv1.LeasedTask{
 		TaskId: receipt.TaskId, Lease: receipt.Lease, ResponseMillis: receipt.ResponseMillis, IdempotencyKey: receipt.IdempotencyKey,
 		ExecutionId: t.ExecutionId, Definition: t.Definition, Priority: t.Priority, Correlation: t.Correlation,
-		Type: call.Name, Ref: call.Ref, Input: call.Input, Step: true, Context: t.Context,
+		Type: call.Name, Ref: call.Ref, Input: call.Input, Step: true, Context: t.Context, Rules: r.context.rules,
 		Traceparent: cmp.Or(receipt.Traceparent, t.Traceparent), Tracestate: t.Tracestate,
 	}}
 	if call.Inline {

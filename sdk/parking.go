@@ -9,6 +9,7 @@ import (
 
 // Park makes a function's call wait instead of failing when its retries or its total timeout are used up. The execution
 // shows as stalled, and nothing is compensated. A terminal error still fails the call. See Client.ResumeParked.
+// Forward-only functions ignore the option.
 func Park() StepOption { return func(o *stepOptions) { o.editDefaults().Park = new(true) } }
 
 // ParkedCalls selects the parked calls that match each field that is set. Either Step or Execution is required.

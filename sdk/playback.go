@@ -31,6 +31,8 @@ type playback struct {
 	experiment bool // an option changes the run, so a record fits only a call with the same arguments
 	diverged   bool // the code has seen a value that differs from the recording
 	stopped    bool // an experiment has made an effect that has no record
+
+	waiting string // describes the error of a live step that a forward-only function would not receive
 }
 
 type playbackRecord struct {
@@ -207,6 +209,10 @@ func (p *playback) runLive(ctx context.Context, call playbackCall) {
 	outcome, reason := apiv1.RecordedCall_COMPLETED, ""
 	if failure, ok := errors.AsType[*describedError](err); ok {
 		outcome, output, reason = apiv1.RecordedCall_FAILED, failure.details.output(), failure.details.summary()
+		if p.context.forwardOnly() && !call.RaiseErrors && !isDecision(err) {
+			p.stopped, p.waiting = true, "the live step "+r.Ref+" has failed, and its call has no OnError: "+reason
+			return
+		}
 	}
 	if recorded := p.records[r.Ref]; recorded != nil {
 		recorded.changed = p.differs(recorded, outcome, output)

@@ -13,6 +13,9 @@ import (
 // outcome compares the finished run with the recording.
 func (p *playback) outcome() *ReplayOutcome {
 	o := describeEnd(p.context.machine)
+	if p.waiting != "" {
+		o.Status, o.Reason = ReplayStalled, p.waiting
+	}
 	used := p.compareCalls(o)
 	if o.Status == ReplayStalled {
 		o.addDifference("the function stalls: %s", o.Reason)

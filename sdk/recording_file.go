@@ -86,7 +86,7 @@ func readRecording(path, child string) (*recording, error) {
 		r = &r.Children[i]
 	}
 	if _, known := rulesByRelease[r.Rules]; !known && r.Rules != "" {
-		return nil, fmt.Errorf("rules is %q, but this SDK knows only 0.3 and 0.4; upgrade the SDK", r.Rules)
+		return nil, fmt.Errorf("rules is %q, but this SDK knows only 0.3, 0.4 and 0.6; upgrade the SDK", r.Rules)
 	}
 	if !r.Execution.Function {
 		return nil, fmt.Errorf("%s is not a function; test a JSON workflow with `pawl definition test --recording`", r.Execution.Name)

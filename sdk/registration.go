@@ -218,12 +218,7 @@ func (c *Client) register(ctx context.Context, f *functionCode, protocol uint32,
 			return nil, fmt.Errorf("register function %s: %w", f.name, err)
 		}
 	}
-	if f.strict || f.rules == rules03 {
-		if err := c.require(ctx, featureRepairs); err != nil {
-			return nil, fmt.Errorf("register function %s: %w", f.name, err)
-		}
-	}
-	if err := c.requireMessageOrder(ctx, f); err != nil {
+	if err := c.requireRules(ctx, f); err != nil {
 		return nil, fmt.Errorf("register function %s: %w", f.name, err)
 	}
 	if len(req.Requests) > 0 || req.Entity != "" {
@@ -246,6 +241,6 @@ func (c *Client) register(ctx context.Context, f *functionCode, protocol uint32,
 func (f *functionCode) registerRequest(protocol uint32, triggers *apiv1.TriggerList) *apiv1.RegisterFunctionRequest {
 	return &apiv1.RegisterFunctionRequest{
 		Name: f.name, Version: int32(f.version), Protocol: protocol, Triggers: triggers, Requests: declared.requestsOf(f.name), Entity: f.entity,
-		Tool: f.tool, Strict: f.strict,
+		Tool: f.tool, Strict: f.strict, ForwardOnly: f.forwardOnly(), Settings: f.settings,
 	}
 }

@@ -74,6 +74,9 @@ func (e *Execution[Out]) Restart(ctx context.Context, opts ...VerbOption) error 
 // Retry runs the failed calls or steps of a finished execution again, with their idempotency keys, and keeps the
 // completed ones. It accepts WithCalls, WithSteps and WithResumedChildren, and returns ErrConflict if the execution is
 // running or nothing has failed. See also RepairPlan.
+//
+// A forward-only execution must be open instead. Retry then continues its stalled work and that of its descendants. It
+// skips the calls that need Resolve, and logs a warning; see RetryStalled.
 func (e *Execution[Out]) Retry(ctx context.Context, opts ...VerbOption) error {
 	return e.did("retry", e.repair(ctx, RetryVerb, opts))
 }

@@ -85,7 +85,8 @@ func declarationLocation() string {
 	return "unknown location"
 }
 
-// Declared returns the results of all calls of NewStep, NewMethodStep, NewInlineStep, NewFunction and NewMethod so far.
+// Declared returns the results of all calls of NewStep, NewMethodStep, NewInlineStep, NewDurable, NewFunction and
+// NewMethod so far.
 func Declared() []Declaration {
 	declared.mu.Lock()
 	defer declared.mu.Unlock()

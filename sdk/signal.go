@@ -55,11 +55,14 @@ func (s *Signal[T]) ToKey(function, key string) SignalTarget[T] {
 }
 
 // SignalTarget is a signal with the address of its receiver. It is safe for concurrent use.
-type SignalTarget[T any] struct{ name, id, function, key string }
+type SignalTarget[T any] struct {
+	name, id, function, key string
+	raise                   bool // see OnError
+}
 
 // Send sends the signal from a function, and returns the receiver's id. The call is recorded, so a replay does not
 // repeat it. The error is a *CallError. Its type is NotRunning if the receiver is not open, and Exhausted if the
-// receiver's inbox is full.
+// receiver's inbox is full. A forward-only function receives these errors only with OnError.
 func (t SignalTarget[T]) Send(c *Context, payload T) (string, error) {
 	if err := c.machine.Enter(); err != nil {
 		return "", err
@@ -68,7 +71,7 @@ func (t SignalTarget[T]) Send(c *Context, payload T) (string, error) {
 	if err != nil {
 		c.machine.Stall("payload of the signal " + t.name + ": " + err.Error())
 	}
-	return detach(c, target{kind: apiv1.CallKind_CALL_KIND_SEND, name: t.name},
+	return detach(c, target{kind: apiv1.CallKind_CALL_KIND_SEND, name: t.name, raise: t.raise},
 		envelope{ID: t.id, Definition: t.function, Key: t.key, Payload: json.RawMessage(encoded)})
 }
 

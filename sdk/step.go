@@ -20,6 +20,7 @@ type Step[In, Out any] struct {
 	receiver reflect.Type                           // set for a method step
 	domain   *string                                // nil unless InDomain has set it
 	key      *string                                // nil unless WithKey has set it
+	raise    bool                                   // see OnError
 }
 
 type stepOptions struct {
@@ -72,7 +73,8 @@ func CompensatedBy[In, Out any](undo *Step[In, Out]) StepOption {
 // fails like a handler; see Handle. Use AttemptOf to deduplicate its effects. f may be a closure or a method value;
 // see also NewMethodStep.
 //
-// By default, a step has 5 retries with delays from one second to one minute, and no timeout. NewStep panics with the
+// By default, a step has 5 retries with delays from one second to one minute, and no timeout. The call of a
+// forward-only function is retried for longer; see NewDurable. NewStep panics with the
 // file and line of the declaration if an option is invalid.
 func NewStep[In, Out any](name string, f func(context.Context, In) (Out, error), opts ...StepOption) *Step[In, Out] {
 	s := newStep(name, f, opts)
@@ -156,7 +158,7 @@ func (s *Step[In, Out]) Start(ctx context.Context, c *Client, in In, opts ...Sta
 }
 
 func (s *Step[In, Out]) target() target {
-	return target{kind: apiv1.CallKind_CALL_KIND_STEP, name: s.name, step: s.options, wrapAll: true, domain: s.domain, key: s.key}
+	return target{kind: apiv1.CallKind_CALL_KIND_STEP, name: s.name, step: s.options, wrapAll: true, domain: s.domain, key: s.key, raise: s.raise}
 }
 
 func (s *Step[In, Out]) handlers() []*handler {

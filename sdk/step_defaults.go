@@ -9,8 +9,8 @@ import (
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
-// Retries sets the number of attempts after the first one; 0 turns retries off. The default is 5.
-// The declaration panics if n is negative.
+// Retries sets the number of attempts after the first one; 0 turns retries off. The default is 5, but the call of a
+// forward-only function is retried for about a day. The declaration panics if n is negative.
 func Retries(n int) StepOption {
 	return func(o *stepOptions) {
 		if n < 0 || n > math.MaxInt32 {

@@ -9,12 +9,13 @@ import (
 const (
 	rules03 = apiv1.FunctionRules_FUNCTION_RULES_V0_3
 	rules04 = apiv1.FunctionRules_FUNCTION_RULES_V0_4
+	rules06 = apiv1.FunctionRules_FUNCTION_RULES_V0_6
 )
 
-var rulesByRelease = map[string]apiv1.FunctionRules{"0.3": rules03, "0.4": rules04}
+var rulesByRelease = map[string]apiv1.FunctionRules{"0.3": rules03, "0.4": rules04, "0.6": rules06}
 
-// StrictFunction makes a function or a method stall instead of guessing what its code intends. Use it for all new
-// code. The function stalls, with a message that names the remedy, if it:
+// StrictFunction makes a function or a method stall instead of guessing what its code intends. NewDurable implies
+// it. The function stalls, with a message that names the remedy, if it:
 //   - calls a step, task or child with other arguments than the recorded ones;
 //   - repeats a call whose outcome is unknown, without WithKey;
 //   - makes a new effect after it has skipped a recorded one that is not in Dropped;
@@ -24,7 +25,7 @@ var rulesByRelease = map[string]apiv1.FunctionRules{"0.3": rules03, "0.4": rules
 // The step option Strict also checks the types of a step, so still use it for steps that move money.
 func StrictFunction() FunctionOption { return func(f *functionCode) { f.strict = true } }
 
-// IsStrict reports whether f has the option StrictFunction. It returns false for a remote function.
+// IsStrict reports whether f is forward-only or has the option StrictFunction. It returns false for a remote function.
 func (f *Function[In, Out]) IsStrict() bool { return f.code != nil && f.code.strict }
 
 // NewStrictEntity is like NewEntity, but all its methods have the option StrictFunction.
@@ -61,6 +62,7 @@ func (t DomainTask[In, Out]) NotStrict() DomainTask[In, Out] {
 }
 
 // Rules selects the behaviour of a release for new executions. An execution keeps the rules under which it started.
+//   - "0.6" makes the function or method forward-only; see NewDurable.
 //   - "0.4" is the default. A return waits for the open children, and a call that equals a dropped call is its retry.
 //   - With "0.3", a return cancels the open children, and each call without a key is new work. A result that cannot be
 //     stored fails its call, and the reason of a failure omits the error's type. An input of an interface type
@@ -70,7 +72,7 @@ func (t DomainTask[In, Out]) NotStrict() DomainTask[In, Out] {
 func Rules(release string) FunctionOption {
 	rules, known := rulesByRelease[release]
 	if !known {
-		panic(fmt.Sprintf(`pawl: %s: the argument of Rules is %q; use "0.3" or "0.4"`, declarationLocation(), release))
+		panic(fmt.Sprintf(`pawl: %s: the argument of Rules is %q; use "0.3", "0.4" or "0.6"`, declarationLocation(), release))
 	}
 	return func(f *functionCode) { f.rules = rules }
 }

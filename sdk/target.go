@@ -25,6 +25,7 @@ type Target[In, Out any] struct {
 
 	conflict  apiv1.NewCall_KeyConflict
 	notStrict bool
+	raise     bool // see OnError
 }
 
 // callee identifies the definition that a Target starts, and determines the form of its input.
@@ -170,6 +171,7 @@ func (t Target[In, Out]) Compensate(c *Context, in In) {
 	if t.key != "" || t.delay > 0 {
 		c.machine.Stall("the compensation " + t.name + " cannot have a key or a delay; remove WithKey and WithDelay")
 	}
+	c.checkCompensationPolicy(t.name, t.raise)
 	call := t.newCall(c, apiv1.CallKind_CALL_KIND_COMPENSATION, in)
 	call.Child, call.Version = true, 0
 	c.machine.Register(call, &replay.Options{NotStrict: t.notStrict})
@@ -196,8 +198,14 @@ func (t Target[In, Out]) startRequest(in In, opts []StartOption) (*apiv1.StartEx
 
 func (t Target[In, Out]) newCall(c *Context, kind apiv1.CallKind, in In) *apiv1.NewCall {
 	input, err := t.encode(kind, in)
+	if err == nil && t.request != nil && c.forwardOnly() {
+		err = validate(decodePayload[In], input)
+	}
 	if err != nil {
 		c.machine.Stall(fmt.Sprintf("call of %s: %v", t.name, err))
+	}
+	if t.request == nil {
+		c.checkArguments(t.code, input)
 	}
 	identity := input
 	if t.key != "" {
@@ -205,7 +213,7 @@ func (t Target[In, Out]) newCall(c *Context, kind apiv1.CallKind, in In) *apiv1.
 	}
 	return &apiv1.NewCall{
 		Kind: kind, Name: t.name, Version: int32(t.version), Input: input, Digest: digest(identity), Conflict: t.conflict,
-		Key: t.key, Millis: ceilMillis(t.delay), CompensatedBy: t.undo,
+		Key: t.key, Millis: ceilMillis(t.delay), CompensatedBy: t.undo, RaiseErrors: t.raise && c.reportedRules() == rules06,
 	}
 }
 

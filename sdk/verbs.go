@@ -71,7 +71,7 @@ var bulkOwn = map[Verb][]string{
 	RestartVerb: {"WithConfirmedPlans"}, RetryVerb: {"WithConfirmedPlans"}, RerunVerb: {"WithConfirmedPlans"}, UpgradeVerb: {"WithConfirmedPlans"},
 }
 
-// WithReason sets the reason for a termination or a cancellation.
+// WithReason sets the reason for a termination, a cancellation or a Resolution.
 func WithReason(text string) VerbOption {
 	return option("WithReason", func(o *verbOptions) { o.Reason = text })
 }
@@ -173,11 +173,15 @@ func (o *verbOptions) object(what string, v any) string {
 // optionsOf gives what options say to a verb. Its err names the first that does not belong
 // to it, or holds what is wrong with one.
 func optionsOf(verb Verb, opts []VerbOption, more ...string) *verbOptions {
+	return applyOptions(strings.ToLower(apiv1.BulkExecutionsRequest_Verb(verb).String()), opts, slices.Concat(verbOwn[verb], more))
+}
+
+// applyOptions is like optionsOf for any operation. fitting lists the names of its options.
+func applyOptions(operation string, opts []VerbOption, fitting []string) *verbOptions {
 	o := &verbOptions{}
 	for _, opt := range opts {
 		opt(o)
 	}
-	fitting := slices.Concat(verbOwn[verb], more)
 	for _, name := range o.given {
 		if slices.Contains(fitting, name) {
 			continue
@@ -186,7 +190,7 @@ func optionsOf(verb Verb, opts []VerbOption, more ...string) *verbOptions {
 		if len(fitting) > 0 {
 			has = "its options are " + strings.Join(fitting, ", ")
 		}
-		o.err = fmt.Errorf("%s does not belong to %s: %s", name, strings.ToLower(apiv1.BulkExecutionsRequest_Verb(verb).String()), has)
+		o.err = fmt.Errorf("%s does not belong to %s: %s", name, operation, has)
 		break
 	}
 	return o

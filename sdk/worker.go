@@ -15,6 +15,7 @@ import (
 	"unicode/utf8"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/sdk/internal/stepbug"
 	"github.com/pawlhq/pawl/sdk/internal/testhook"
 )
 
@@ -273,7 +274,7 @@ func Handle[In, Out any](w *Worker, name string, f func(context.Context, *Task[I
 			IdempotencyKey: l.IdempotencyKey, Trace: traceOf(l),
 		}
 		if err := fit(l.Input, &t.Input); err != nil {
-			return "", Terminal(fmt.Errorf("input: %w", err))
+			return "", stepbug.Mark(stepbug.Retry, Terminal(fmt.Errorf("input: %w", err)))
 		}
 		out, err := f(ctx, t)
 		if err != nil {
@@ -281,7 +282,7 @@ func Handle[In, Out any](w *Worker, name string, f func(context.Context, *Task[I
 		}
 		text, err := object(out)
 		if err != nil {
-			return "", Terminal(fmt.Errorf("output: %w", err))
+			return "", stepbug.Mark(stepbug.Park, Terminal(fmt.Errorf("output: %w", err)))
 		}
 		return text, nil
 	}}
@@ -462,7 +463,8 @@ func (e *retryAfterError) Unwrap() error { return e.err }
 
 // RetryAfter wraps the error of a handler or a step with the delay that a provider has asked for, as in
 // a Retry-After header. Under a policy with retryAfter, all tasks with the same key wait for d, and the
-// failure uses no attempt. Without such a policy, err is an ordinary failure. RetryAfter(nil, d) is nil.
+// failure uses no attempt. Without such a policy, err is an ordinary failure, and d delays only
+// the next attempt of a forward-only function's call. RetryAfter(nil, d) is nil.
 func RetryAfter(err error, d time.Duration) error {
 	if err == nil {
 		return nil

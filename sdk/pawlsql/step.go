@@ -13,6 +13,7 @@ import (
 	"slices"
 
 	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/sdk/internal/stepbug"
 	"github.com/pawlhq/pawl/sdk/internal/txcontext"
 )
 
@@ -94,7 +95,7 @@ func keyOf(ctx context.Context, names []string) (string, error) {
 	attempt, _ := pawl.AttemptOf(ctx)
 	leased := attempt.Lease != 0
 	if txcontext.Active(ctx) || leased && !slices.Contains(names, attempt.Step) {
-		return "", pawl.Terminal(fmt.Errorf("the transactional step %s cannot run inside another step; call it from a function", names[0]))
+		return "", stepbug.Mark(stepbug.Retry, pawl.Terminal(fmt.Errorf("the transactional step %s cannot run inside another step; call it from a function", names[0])))
 	}
 	if !leased {
 		return rand.Text(), nil

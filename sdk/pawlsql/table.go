@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/sdk/internal/stepbug"
 	"github.com/pawlhq/pawl/sdk/internal/txcontext"
 )
 
@@ -22,8 +23,8 @@ const (
 )
 
 var (
-	errEnded   = pawl.Terminal(errors.New("the step ended its own transaction, so its writes may be incomplete; remove COMMIT and ROLLBACK from the step"))
-	errBlocked = pawl.Terminal(errors.New("the call cannot commit, because its compensation has already run"))
+	errEnded   = stepbug.Mark(stepbug.Park, pawl.Terminal(errors.New("the step ended its own transaction, so its writes may be incomplete; remove COMMIT and ROLLBACK from the step")))
+	errBlocked = stepbug.Mark(stepbug.Park, pawl.Terminal(errors.New("the call cannot commit, because its compensation has already run")))
 )
 
 // Install creates the table pawl_steps if it does not exist, and checks that the role has the privileges that steps
@@ -78,7 +79,7 @@ func create(ctx context.Context, db *sql.DB) error {
 func Committed(ctx context.Context, tx Tx) (bool, error) {
 	attempt, _ := pawl.AttemptOf(ctx)
 	if attempt.CompensatedKey == "" {
-		return false, pawl.Terminal(errors.New("pawlsql.Committed works only in a compensation that is declared with pawl.CompensatedBy"))
+		return false, stepbug.Mark(stepbug.Retry, pawl.Terminal(errors.New("pawlsql.Committed works only in a compensation that is declared with pawl.CompensatedBy")))
 	}
 	t := table{name: "pawl_steps"}
 	if step, ok := tx.(stepTx); ok {
@@ -93,7 +94,7 @@ func Committed(ctx context.Context, tx Tx) (bool, error) {
 		return stored != "", err
 	}
 	if err := txcontext.CheckCompensation(attempt.Step); err != nil {
-		return false, pawl.Terminal(fmt.Errorf("pawlsql.Committed cannot determine the outcome: %w", err))
+		return false, stepbug.Mark(stepbug.Retry, pawl.Terminal(fmt.Errorf("pawlsql.Committed cannot determine the outcome: %w", err)))
 	}
 	return false, nil
 }

@@ -60,6 +60,7 @@ ExecutionService/Restart {"executionId":"CHILD"}
 ExecutionService/Cancel {"executionId":"ID"}
 ExecutionService/Compensate {"executionId":"ID"}
 ExecutionService/ResolveCompensations {"executionId":"ID","dismiss":[1]}
+ExecutionService/Resolve {"executionId":"ID","call":"w","action":"HAPPENED"}
 FunctionService/Calls {"executionId":"ID"}
 ExecutionService/Retry {"executionId":"ID"}
 ExecutionService/Retry {"executionId":"ID","dryRun":true}

@@ -167,7 +167,8 @@ func (m *Machine) reopen() bool {
 	f := m.orphans[i]
 	m.orphans = slices.Delete(m.orphans, i, i+1)
 	if !f.canBeRepeated() {
-		m.mismatch(fmt.Sprintf("the function waits for %s, but an earlier run dropped that call; restore the earlier code, or rerun from that call", f.record.Ref))
+		m.mismatch(fmt.Sprintf("the function waits for %s, but an earlier run dropped that call; restore the earlier code, or %s",
+			f.record.Ref, m.advice("rerun from that call", "use `pawl execution cancel --force`")))
 		return true
 	}
 	m.callAgain(f)

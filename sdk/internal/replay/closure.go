@@ -25,7 +25,8 @@ func (m *Machine) Closure(ref string) (closure any, reason string) {
 	r := m.open[ref]
 	switch {
 	case r == nil || r.future == nil || r.future.Closure == nil || m.end != nil:
-		return nil, "the replay does not call the inline step " + ref + "; restore the call, or rerun the execution from it"
+		return nil, "the replay does not call the inline step " + ref + "; restore the call, or " +
+			m.advice("rerun the execution from it", "use `pawl execution resolve`")
 	case r.future.byPlace && (r.CompensatedBy != "" || m.registeredByPlace):
 		return nil, fmt.Sprintf("the function calls the inline step %s with another input than the recorded call %s, so a recorded "+
 			"compensation would not match its effect; restore the input, or guard the change with Since", r.Name, ref)

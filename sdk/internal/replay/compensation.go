@@ -49,6 +49,9 @@ func (m *Machine) registerDeclared(f *Future) {
 		Domain: f.call.Domain, Child: f.call.Kind == kindChild,
 		Branch: f.call.Branch, BranchKnown: true, Joined: f.call.Joined, SeenFailure: f.call.SeenFailure,
 	}
+	if m.forwardOnly() && f.call.Kind == kindStep {
+		call.Replaces = f.record.Ref
+	}
 	// After a success, the older code may have registered the same step with other arguments.
 	options := &Options{Was: f.options.CompensationWas, Strict: f.record.Outcome != apiv1.RecordedCall_COMPLETED}
 	m.makeCall(&Future{call: call, options: options, scope: f.scope, source: f, implicit: true})
@@ -78,7 +81,7 @@ func (m *Machine) verifyRegistration(f *Future) string {
 		return fmt.Sprintf("the function registers %s after the call %s, which ran with other arguments than the code now passes; "+
 			"restore the arguments, or guard the change with Since", call.Name, s.record.Ref)
 	}
-	for calls := m.undeclared[call.Name]; len(calls) > 0 && call.Replaces == ""; calls = calls[1:] {
+	for calls := m.undeclared[call.Name]; len(calls) > 0 && (call.Replaces == "" || f.implicit); calls = calls[1:] {
 		if s := calls[0]; !s.paired && s.record.CompensatedBy != "" && (s.record.Outcome == apiv1.RecordedCall_COMPLETED || s.serial > f.serial) {
 			return fmt.Sprintf("the function registers %s, but the recorded call %s already declares it, so it could run twice; "+
 				"restore CompensatedBy, or add Dropped(%q) to the function if it undoes other work", call.Name, s.record.Ref, call.Name)

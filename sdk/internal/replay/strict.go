@@ -122,7 +122,8 @@ func (m *Machine) checkIntent(f *Future) {
 	case ref == "":
 	case m.config.Strict && classOf(call.Kind) == kindChild: // The recorded child cannot get a key afterwards.
 		m.abort(Ambiguous, "the strict function repeats the call "+ref+", whose outcome is unknown; "+
-			"to retry the child, remove the repeat, let the function fail, and run `pawl execution retry`; for separate work, give only the new call a key with WithKey")
+			m.advice("to retry the child, remove the repeat, let the function fail, and run `pawl execution retry`", "if it is the same work, remove the repeat")+
+			"; for separate work, give only the new call a key with WithKey")
 	case m.config.Strict:
 		m.abort(Ambiguous, fmt.Sprintf("the strict function repeats the call %s, whose outcome is unknown; "+
 			"call %s.WithKey with the same key for a retry, or with different keys for separate work", ref, call.Name))

@@ -48,7 +48,7 @@ func (m *Machine) verify(succeeds bool) string {
 			"deploy the newer code, or add Dropped(%q) to the function if the guard was removed", r.Ref, strings.TrimPrefix(r.Name, GuardPrefix), r.Name)
 	}
 	if r := m.cleanups.firstUnused(); r != nil && succeeds {
-		return skippedCleanup("returns", r)
+		return m.skippedCleanup("returns", r)
 	}
 	sites := m.unverified
 	m.unverified, m.verifiedSerial, m.waiting = sites[:0], m.serial, nil
@@ -178,7 +178,7 @@ func (m *Machine) verifyNew(site callSite) string {
 		return ""
 	}
 	if r := m.cleanups.firstUnused(); r != nil && isEffect(call.Kind) {
-		return skippedCleanup("makes the new call "+call.Ref, r)
+		return m.skippedCleanup("makes the new call "+call.Ref, r)
 	}
 	if r := m.callbacks.firstUnused(); r != nil && isEffect(call.Kind) {
 		return fmt.Sprintf("the function makes the new call %s without the recorded callback %s, whose answer may forbid it; "+
@@ -225,9 +225,9 @@ func (m *Machine) verifyNotRenamed(site callSite, class apiv1.CallKind) string {
 		"add Was(%q) to the renamed step, or Dropped(%q) to the function", site.future.call.Ref, r.Ref, r.Name, r.Name)
 }
 
-func skippedCleanup(action string, r *record) string {
+func (m *Machine) skippedCleanup(action string, r *record) string {
 	return fmt.Sprintf("the function %s without the recorded call %s, which ran just before a stall and may have undone earlier work; "+
-		"use `pawl execution cancel --force` or a rerun, or add Dropped(%q) to the function if it is safe to continue", action, r.Ref, r.Name)
+		"use `pawl execution cancel --force`%s, or add Dropped(%q) to the function if it is safe to continue", action, r.Ref, m.advice(" or a rerun", ""), r.Name)
 }
 
 // noteChanged reports an accepted match by place to the server, the log and Change.

@@ -1,5 +1,5 @@
 // Package schema derives JSON Schemas (draft 2020-12) from Go types, by the rules of encoding/json. A type always has
-// the same schema text. Only the SDK uses it, to declare MCP tools and to validate callbacks.
+// the same schema text. Only the SDK uses it, to declare inputs and MCP tools, and to validate callbacks.
 package schema
 
 import (

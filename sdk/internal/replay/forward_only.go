@@ -1,0 +1,16 @@
+package replay
+
+import apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+
+// forwardOnly reports whether the execution follows the rules V0_6. The server implements most of them.
+func (m *Machine) forwardOnly() bool {
+	return m.config.Rules == apiv1.FunctionRules_FUNCTION_RULES_V0_6
+}
+
+// advice selects the remedy in a stall message, because a forward-only execution refuses the classic repairs.
+func (m *Machine) advice(classic, forwardOnly string) string {
+	if m.forwardOnly() {
+		return forwardOnly
+	}
+	return classic
+}
