@@ -42,7 +42,7 @@ type Scenario[In, Out any] struct {
 	MaxRuns int
 	// Faults makes Explore run only this sequence. Copy it from the message of a failed test.
 	Faults []string
-	// AllFaults adds the timeouts and retries, which a strict function always gets.
+	// AllFaults adds the timeouts and retries, which a strict or forward-only function always gets.
 	AllFaults bool
 }
 
@@ -61,13 +61,15 @@ type Outcome[Out any] struct {
 //   - "cancel during CALL": the execution is canceled during a step, a method of an entity, a sleep, or a wait
 //     for a signal, request or callback.
 //   - "fail before STEP" and "fail after STEP": the step fails terminally, without or with its effect.
+//   - "outage after STEP": the step of a forward-only function has its effect, and then every attempt fails. The outage
+//     ends when the function receives the error, or when the call stalls and Explore retries it.
 //   - "timeout during STEP": the step has its effect, but outlasts a timer that runs beside it, or else its own timeout.
-//   - "retry after STEP": like "fail after", followed by a retry of the execution. It runs only if the retry is
+//   - "retry after STEP": like "fail after", followed by a retry of a classic execution. It runs only if the retry is
 //     possible without a confirmation.
 //
-// It includes the calls of children. Compensations only get crashes. Explore tries shorter sequences first, and
+// It includes the calls of children. Compensations only get crashes and outages. Explore tries shorter sequences first, and
 // fails the test with the first one that stalls or that Check rejects. It resumes calls that a fault has parked.
-// It returns the number of runs. The last two faults require a strict function or AllFaults. They end a sequence, and
+// It returns the number of runs. The last two faults require a strict or forward-only function, or AllFaults. They end a sequence, and
 // count neither in that number nor for MaxRuns.
 //
 // Before each run, Explore deletes the keyed executions that the previous run has started, which frees their keys. If a
@@ -173,6 +175,7 @@ func exploreOnce[In, Out any](c *Cluster, f *pawl.Function[In, Out], s Scenario[
 		if err == nil {
 			outcome.Output, outcome.Err = outcome.Execution.Wait(ctx)
 			err = skipper.Skip(ctx, 0)
+			x.endOutages(ctx, skipper)
 		}
 		return errors.Join(err, x.awaitSteps())
 	})
@@ -189,10 +192,14 @@ func exploreOnce[In, Out any](c *Cluster, f *pawl.Function[In, Out], s Scenario[
 	return x
 }
 
-// finish skips time until the execution has ended, and sets retryable. It resumes parked calls once for each fault.
+// finish skips time until the execution has ended, and sets retryable. It continues waiting calls once for each fault.
 func (x *injector) finish(ctx context.Context, skipper testcluster.Skipper) error {
 	status, err := skipper.Finish(ctx, x.root)
 	for n := 0; n < len(x.planned) && errors.Is(err, testcluster.ErrStalled); n++ {
+		if x.continueStalled(ctx, skipper) {
+			status, err = skipper.Finish(ctx, x.root)
+			continue
+		}
 		parked, failure := x.cluster.parkedCalls(ctx, x.root)
 		x.noteError(failure)
 		if i := slices.IndexFunc(parked, func(t *apiv1.Task) bool { return t.MayRepeat != "" }); i >= 0 {
@@ -205,7 +212,7 @@ func (x *injector) finish(ctx context.Context, skipper testcluster.Skipper) erro
 		}
 		status, err = skipper.Finish(ctx, x.root)
 	}
-	if err == nil && status == fsm.Failed && (hasFault(x.planned, failAfter) || hasFault(x.planned, retryAfter)) {
+	if err == nil && status == fsm.Failed && (hasFault(x.planned, failAfter) || hasFault(x.planned, retryAfter)) && !x.forwardOnly(ctx, x.root) {
 		plan, refusal := x.execution(x.root).PlanRetry(ctx)
 		x.noteError(refusal)
 		x.retryable = plan != nil && !plan.NeedsConfirmation

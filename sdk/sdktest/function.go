@@ -28,7 +28,7 @@ type kit struct {
 
 	injector atomic.Pointer[injector] // set during a run of Explore
 	explored string                   // the execution of the last such run; only the test's goroutine uses it
-	awaited  sync.Map                 // the ids of the tasks that WaitParked has returned
+	awaited  sync.Map                 // the ids of the tasks that WaitParked has returned, and the callID of each expected stall
 
 	mu      sync.Mutex
 	workers int            // started so far
@@ -128,6 +128,7 @@ func Serve(t testing.TB, opts ...Option) *Cluster {
 // If the source of a function reads the system clock, Serve prints a warning with the line. The test does not fail.
 //
 // A possible repeat counts as a stall, unless WaitParked returns it or the test resolves it within five seconds.
+// The same applies to a stalled call of a forward-only function; see WaitStalled.
 //
 // These checks and CrashAfter also apply to the application's own workers, if they start after Serve and in this
 // process. While such a worker serves a step or function, the kit's worker does not, so steps get the application's
@@ -153,6 +154,7 @@ func (c *Cluster) Serve(opts ...Option) {
 	s.ctx, cancel = context.WithCancel(context.Background())
 	c.workers.setServing(s)
 	s.background.Go(s.watchRepeats)
+	s.background.Go(s.watchStalledCalls)
 	c.t.Cleanup(func() {
 		c.workers.setServing(nil)
 		cancel()

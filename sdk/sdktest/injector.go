@@ -25,6 +25,7 @@ const (
 	failAfter     = "fail after "
 	timeoutDuring = "timeout during "
 	retryAfter    = "retry after "
+	outageAfter   = "outage after "
 )
 
 const (
@@ -46,6 +47,7 @@ type injector struct {
 	started chan struct{} // closed when root is set
 	running atomic.Int32  // attempts
 	slow    sync.Map      // slowCall by callID
+	outages sync.Map      // the idempotency key of each call whose attempts fail with errOutage, by callID
 	repeats repetition
 
 	// Only the test's goroutine uses these fields.
@@ -106,6 +108,9 @@ func (x *injector) runStep(a pawl.Attempt, run func() error, crash func()) error
 	if err := x.delayRetry(a); err != nil {
 		return err
 	}
+	if key, _ := x.outages.Load(callID{a.Execution, a.Ref}); key == a.IdempotencyKey { // A later round reuses the reference name.
+		return errOutage
+	}
 	kinds := []string{crashAfter, cancelDuring, failBefore, failAfter, retryAfter}
 	resp, err := x.cluster.Client.Tasks().Get(ctx, &apiv1.GetTaskRequest{TaskId: a.Task})
 	timeout := x.timeoutOf(ctx, resp.GetTask())
@@ -114,6 +119,9 @@ func (x *injector) runStep(a pawl.Attempt, run func() error, crash func()) error
 	}
 	if x.noteError(err); resp.GetTask().GetCompensation() || x.compensates(ctx, a.Execution) {
 		kinds = kinds[:1]
+	}
+	if x.forwardOnly(ctx, a.Execution) {
+		kinds = append(kinds, outageAfter)
 	}
 	kind := x.visit(a.Ref, kinds...)
 	time.Sleep(x.jitter(a.Ref, kind != ""))
@@ -127,6 +135,10 @@ func (x *injector) runStep(a pawl.Attempt, run func() error, crash func()) error
 	case timeoutDuring:
 		_ = run() // The effect happens, but its result arrives too late.
 		return x.slowDown(a, timeout+time.Second)
+	case outageAfter:
+		_ = run() // The effect happens, but its response is lost.
+		x.outages.Store(callID{a.Execution, a.Ref}, a.IdempotencyKey)
+		return errOutage
 	case failAfter, retryAfter:
 		_ = run() // The injected failure replaces the result.
 		return errInjected

@@ -48,7 +48,8 @@ func begin[Out any](c *Cluster, start func(context.Context) (*pawl.Execution[Out
 // also skips to the timeout of a wait for a signal.
 //
 // The test fails if the execution stalls, if no task or timer has been able to continue it for one
-// second, or after 30 seconds of real time.
+// second, or after 30 seconds of real time. A call of a forward-only function stalls at its retry limit or its sixth
+// failure, and the test then fails with the step's error; see WaitStalled.
 func Wait[Out any](c *Cluster, run *pawl.Execution[Out]) (out Out, err error) {
 	c.t.Helper()
 	c.skip("wait for execution "+run.ID, func(ctx context.Context, s testcluster.Skipper) error {
@@ -82,13 +83,15 @@ func WaitParked[Out any](c *Cluster, run *pawl.Execution[Out]) (parked []*apiv1.
 	})
 	for _, t := range parked {
 		c.kit.awaited.Store(t.Id, true)
+		c.kit.awaited.Store(callID{t.ExecutionId, t.Ref}, true)
 	}
 	return parked
 }
 
 // Skip moves cluster time forward by d, from one timer to the next. Unlike Advance, it skips only while
 // no task is ready or leased, so no running step times out. Skip(0) only waits until the workers are idle.
-// The test fails if they are still busy after 30 seconds of real time.
+// The test fails if they are still busy after 30 seconds of real time. After Serve, it also fails if a call of a
+// forward-only function is stalled, unless WaitStalled has returned that call.
 //
 // Do not start or signal an execution from another goroutine during the call.
 func (c *Cluster) Skip(d time.Duration) {
@@ -97,6 +100,12 @@ func (c *Cluster) Skip(d time.Duration) {
 		c.t.Fatalf("sdktest: skip %v: the duration must be from 0 to 100 years", d)
 	}
 	c.skip("skip "+d.String(), func(ctx context.Context, s testcluster.Skipper) error { return s.Skip(ctx, d) })
+	if !c.workers.isServing() {
+		return
+	}
+	if err := c.checkStalledCalls(); err != nil {
+		c.t.Fatalf("sdktest: skip %v: %v", d, err)
+	}
 }
 
 // skip runs f, and stops the test if f or a served function fails.
@@ -107,6 +116,9 @@ func (c *Cluster) skip(operation string, f func(context.Context, testcluster.Ski
 	err := f(ctx, testcluster.Skipper{Cluster: c.inner, Client: c.Client})
 	if errors.Is(context.Cause(ctx), errReported) {
 		c.t.FailNow()
+	}
+	if errors.Is(err, testcluster.ErrStalled) || errors.Is(err, testcluster.ErrBlocked) {
+		err = cmp.Or(c.checkStalledCalls(), err)
 	}
 	if err != nil {
 		c.t.Fatalf("sdktest: %s: %v", operation, err)

@@ -59,10 +59,7 @@ func (c *Cluster) launch(ctx context.Context, w *pawl.Worker) {
 		cancel()
 		running.Wait()
 	})
-	c.workers.mu.Lock()
-	served := c.workers.serving != nil
-	c.workers.mu.Unlock()
-	if served {
+	if c.workers.isServing() {
 		<-ready.Done()
 	}
 }
@@ -146,4 +143,10 @@ func (ws *workerSet) setServing(s *serving) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	ws.serving = s
+}
+
+func (ws *workerSet) isServing() bool {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	return ws.serving != nil
 }
