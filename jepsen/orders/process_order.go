@@ -7,7 +7,7 @@ import (
 )
 
 // ProcessOrder continues from its last recorded call after any crash.
-var ProcessOrder = pawl.NewFunction("process_order", func(c *pawl.Context, order Order) (Invoice, error) {
+var ProcessOrder = pawl.NewDurable("process_order", func(c *pawl.Context, order Order) (Invoice, error) {
 	validate.Must(c, order)
 	order.Cents += addTax.Must(c, order)
 	invoice := chargeInvoice.Must(c, order) // refunded if the order fails or is canceled
@@ -19,7 +19,7 @@ var ProcessOrder = pawl.NewFunction("process_order", func(c *pawl.Context, order
 	}
 	notify.Must(c, Message{order.Phone, "Parcel " + parcel.Number + " is on its way"})
 	return invoice, nil
-}, pawl.StrictFunction())
+})
 
 // Order is the input of ProcessOrder.
 type Order struct {

@@ -16,7 +16,7 @@ const pawlModule = "github.com/pawlhq/pawl"
 var moduleLine = regexp.MustCompile(`(?m)^module ` + regexp.QuoteMeta(pawlModule) + `\r?$`)
 
 // addGoModule adds go.mod and go.sum. They start as copies of the clone's files, so the project builds without
-// "go mod tidy". The default clone is the working directory.
+// "go mod tidy". The tool directive keeps the dependencies of pawlvet. The default clone is the working directory.
 func (p *Project) addGoModule(clone string) error {
 	clone, err := filepath.Abs(cmp.Or(clone, "."))
 	if err != nil {
@@ -27,7 +27,7 @@ func (p *Project) addGoModule(clone string) error {
 		return fmt.Errorf("sdk: %s is not a clone of Pawl; the Go SDK is not a published module, so pass --sdk with the path of a clone", clone)
 	}
 	p.files["go.mod"] = fmt.Appendf(moduleLine.ReplaceAll(mod, []byte("module orders")),
-		"\nrequire %[1]s v0.0.0\n\nreplace %[1]s => %[2]q\n", pawlModule, filepath.ToSlash(clone))
+		"\nrequire %[1]s v0.0.0\n\ntool %[1]s/sdk/cmd/pawlvet\n\nreplace %[1]s => %[2]q\n", pawlModule, filepath.ToSlash(clone))
 	p.files["go.sum"], err = os.ReadFile(filepath.Join(clone, "go.sum"))
 	return err
 }

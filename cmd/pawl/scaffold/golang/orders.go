@@ -27,9 +27,10 @@ var charge = pawl.NewStep("charge", func(_ context.Context, cents int) (string, 
 })
 
 // ProcessOrder is replayed after a crash, so side effects, clocks and random numbers belong in steps.
-var ProcessOrder = pawl.NewFunction("process_order", func(c *pawl.Context, order Order) (Order, error) {
+// If a step fails, the order waits for a fix. Return pawl.Terminal from the step to end the order instead.
+var ProcessOrder = pawl.NewDurable("process_order", func(c *pawl.Context, order Order) (Order, error) {
 	order.Receipt = charge.Must(c, order.Cents)
 	parcel, err := pawl.WaitFor[Parcel](c, "shipped", pawl.Timeout(14*24*time.Hour))
 	order.Parcel = parcel.ID
 	return order, err
-}, pawl.StrictFunction())
+})

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"os/exec"
 	"testing"
 
 	"github.com/pawlhq/pawl/sdk/sdktest"
@@ -16,5 +17,13 @@ func TestOrderSurvivesACrash(t *testing.T) {
 	got, err := sdktest.Wait(cluster, order)
 	if want := (Order{Cents: 500, Receipt: "receipt-500", Parcel: "P7"}); err != nil || got != want {
 		t.Errorf("got %v, %v; want %v", got, err, want)
+	}
+}
+
+// pawlvet reports clocks, random numbers, goroutines and map order in function code.
+func TestFunctionsAreDeterministic(t *testing.T) {
+	vet := exec.CommandContext(t.Context(), "go", "run", "github.com/pawlhq/pawl/sdk/cmd/pawlvet", "-test=false", "./...")
+	if out, err := vet.CombinedOutput(); err != nil {
+		t.Errorf("pawlvet: %v\n%s", err, out)
 	}
 }
