@@ -77,8 +77,9 @@ func concurrently(n int, do func(i int) error) error {
 
 // prepare starts the targets, and checks that the cluster accepts every source while it has memory.
 func (f *flood) prepare(ctx context.Context) (err error) {
-	for _, name := range []string{pressureCalls, pressureInbox, pressureSmall, pressurePark} {
-		if _, err := f.Functions().Register(ctx, &apiv1.RegisterFunctionRequest{Name: name, Version: 1}); err != nil {
+	for _, name := range []string{pressureCalls, pressureInbox, pressureSmall, pressurePark, pressureStall} {
+		forward := name == pressureStall
+		if _, err := f.Functions().Register(ctx, &apiv1.RegisterFunctionRequest{Name: name, Version: 1, ForwardOnly: forward, Strict: forward}); err != nil {
 			return err
 		}
 	}
@@ -140,7 +141,7 @@ func (f *flood) startTargets(ctx context.Context, s *source) ([]target, error) {
 			_, err = f.Executions().Pause(ctx, &apiv1.PauseExecutionRequest{ExecutionId: e.ID})
 		case s.target == pressureSaga:
 			err = f.end(ctx, e)
-		case s.target == pressurePark:
+		case s.target == pressurePark, s.target == pressureStall:
 			err = f.awaitParked(ctx, e.ID)
 		case s.target == pressureHook:
 			targets[i].callback, err = callbackPath(ctx, e.ID)
@@ -243,7 +244,7 @@ func (f *flood) complete(ctx context.Context, t target) error {
 	if t.definition == pressureSaga {
 		return f.end(ctx, e)
 	}
-	if t.definition == pressureHold || t.definition == pressurePark {
+	if t.definition == pressureHold || t.definition == pressurePark || t.definition == pressureStall {
 		if err := e.Terminate(ctx, "the run is over"); !errors.Is(err, pawl.ErrConflict) {
 			return err
 		}

@@ -44,6 +44,7 @@ const (
 	pressureDesk  = "pressure_desk"  // answers its kept requests after a signal
 	pressureHook  = "pressure_hook"  // waits for a callback
 	pressurePark  = "pressure_park"  // has a parked call, and then waits until it is terminated
+	pressureStall = "pressure_stall" // like pressurePark, but forward-only
 	pressureStore = "pressure_store" // an entity type with large states
 )
 
@@ -96,6 +97,7 @@ var sources = []source{
 	{commands: "SetEntity", path: "EntityService/Set", body: `"type":"pressure_store","key":"$N","state":` + padded, kib: 200, entity: true},
 	{commands: "CompleteCallback", path: "$CALLBACK", body: paddedObject, kib: 240, target: pressureHook},
 	{commands: "ResolveParked", path: "TaskService/ResolveParked", body: onTarget + `"action":"COMPLETE","ref":"pressure_outage","result":` + padded, kib: 240, target: pressurePark},
+	{commands: "ResolveCall", path: "ExecutionService/Resolve", body: onTarget + `"action":"RESULT","call":"pressure_outage","result":` + padded, kib: 240, target: pressureStall},
 	{commands: "PublishEvent", path: "EventService/Publish", body: `"event":"conductor:pressure","messageId":"$N","payload":` + padded, kib: 200},
 	{commands: "RunSchedule", path: "ScheduleService/Run", body: `"name":"pressure"`},
 	{commands: "PutDefinition", path: "DefinitionService/Apply", body: named(`"version":1,"description":"$PAD","tasks":[` + gateTask + `]`), kib: 120,
@@ -185,10 +187,11 @@ func handlePressure(w *pawl.Worker) {
 	outage := pawl.NewStep("pressure_outage", func(context.Context, struct{}) (paddedState, error) {
 		return paddedState{}, errors.New("a planned failure")
 	})
-	w.Add(outage, pawl.NewFunction(pressurePark, func(c *pawl.Context, _ struct{}) (struct{}, error) {
+	parks := func(c *pawl.Context, _ struct{}) (struct{}, error) {
 		outage.Must(c, struct{}{})
 		return pawl.WaitFor[struct{}](c, "gate")
-	}))
+	}
+	w.Add(outage, pawl.NewFunction(pressurePark, parks), pawl.NewDurable(pressureStall, parks))
 	w.Add(echo, pawl.NewFunction(pressureInbox, readInbox))
 	for name, kib := range map[string]int{pressureCalls: 120, pressureSmall: 1} {
 		w.Add(pawl.NewFunction(name, func(c *pawl.Context, _ struct{}) (int, error) {
