@@ -58,6 +58,7 @@ var commandsWithoutChange = map[string]string{
 	"ResetCallbacks":     "only ends delays",
 	"Decide":             "only continues the ordinary control flow",
 	"Signal":             "completes a task, like a worker's report",
+	"ResolveCall":        "ends or continues one task, or records its outcome",
 }
 
 func TestEveryLifecycleCommandHasAnOperation(t *testing.T) {

@@ -2,6 +2,7 @@ package view
 
 import (
 	"bytes"
+	"cmp"
 	"iter"
 	"slices"
 	"strings"
@@ -68,7 +69,7 @@ func (v View) Recording(id types.ExecID, inherited ...string) (*Recording, *comm
 	r.Output, r.Variables = r.redacted(render.Payload(StateOf(v), e, e.Output)), r.redacted(e.Variables.Bytes())
 	if e.Function != nil {
 		r.Entries, r.Rules, r.Reordered = e.Function.Entries, function.KnownRules(StateOf(v), e), e.Function.ReorderedResults
-		r.Began = function.BeganAt(StateOf(v), e)
+		r.Began = cmp.Or(function.BeganAt(StateOf(v), e), function.RoundOf(e).Began) // A round may end without a call.
 	}
 	return r, nil
 }
