@@ -29,6 +29,7 @@ const (
 // SchemaChecker checks payloads against the schemas that are enforced on them. It stands before
 // the log: the machine refuses a command whose payload needs a proof, and only then is
 // anything checked. Once that has happened, payloads are checked before they are proposed.
+// A start with a declared input schema is always checked first, and adds no cost to other commands.
 type SchemaChecker struct {
 	pool  *Pool
 	views Views
@@ -85,10 +86,14 @@ func (p *SchemaChecker) Step() pipeline.Step {
 func unproven(r *fsm.Rejection) bool { return r.Code == fsm.Unproven }
 
 func (p *SchemaChecker) prepare(ctx context.Context, c *fsm.Command, mayBlock bool) (*fsm.Command, error) {
-	if !p.met.Load() {
+	met := p.met.Load()
+	if _, starts := c.Body.(*fsm.StartExecution); !met && !starts {
 		return c, nil
 	}
 	v, _ := p.views.Stale()
+	if !met && !v.HasDeclaredSchema(c.Body) {
+		return c, nil
+	}
 	if mayBlock {
 		return p.prove(ctx, v, c)
 	}
@@ -99,10 +104,12 @@ func (p *SchemaChecker) prepare(ctx context.Context, c *fsm.Command, mayBlock bo
 }
 
 func (p *SchemaChecker) proveAgain(ctx context.Context, c *fsm.Command, rejected fsm.Outcome) (*fsm.Command, error) {
-	p.met.Store(true)
 	v, err := p.views.AtLeast(ctx, rejected.Position)
 	if err != nil {
 		return nil, err
+	}
+	if !v.HasDeclaredSchema(c.Body) {
+		p.met.Store(true)
 	}
 	return p.prove(ctx, v, c)
 }

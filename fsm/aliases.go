@@ -616,6 +616,9 @@ type FunctionRules = command.FunctionRules
 // FunctionSagas is [command.FunctionSagas].
 const FunctionSagas = command.FunctionSagas
 
+// FunctionSettings is [command.FunctionSettings].
+type FunctionSettings = command.FunctionSettings
+
 // Growth is [command.Growth].
 type Growth = command.Growth
 

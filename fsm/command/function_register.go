@@ -8,7 +8,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/store"
 )
 
-// RegisterFunction registers the definition of a function, unless that version exists. It changes no definition,
+// RegisterFunction registers the definition of a function, unless that version exists. It changes only the declared settings of a definition,
 // and it never puts a function in front of a JSON workflow with the same name. A new version inherits the function's settings.
 type RegisterFunction struct {
 	Name     string
@@ -21,6 +21,8 @@ type RegisterFunction struct {
 	Domain   string // of the worker
 	// ForwardOnly means that new executions follow Rules06.
 	ForwardOnly bool
+	// Settings requires ForwardOnly. If it is nil, a forward-only function keeps its settings.
+	Settings *FunctionSettings
 }
 
 // DeclaresTools reports whether the function or one of its requests has a tool declaration, even a disabled one.
@@ -57,6 +59,7 @@ func (c *RegisterFunction) fields(f *store.Codec) {
 	f.Flag(150, &c.Strict)
 	store.Str(f, 160, &c.Domain)
 	f.Flag(200, &c.ForwardOnly)
+	store.Optional(f, 210, &c.Settings, (*FunctionSettings).Fields)
 }
 
 func (c *RegisterFunction) validate() *Rejection {
@@ -68,7 +71,8 @@ func (c *RegisterFunction) validate() *Rejection {
 	case len(c.Name) > maxFunctionName:
 		return BadField("name", "has ", Itoa(int64(len(c.Name))), " bytes; at most ", Itoa(int64(maxFunctionName)), " are allowed")
 	}
-	return FirstRejection(CheckName("name", c.Name, true), CheckName("domain", c.Domain, false), checkProtocol(c.Protocol), c.validateEntity(), c.validateRequests(), c.validateTools())
+	return FirstRejection(CheckName("name", c.Name, true), CheckName("domain", c.Domain, false), checkProtocol(c.Protocol), c.validateEntity(), c.validateRequests(), c.validateTools(),
+		c.validateSettings())
 }
 
 func (c *RegisterFunction) validateEntity() *Rejection {

@@ -269,3 +269,12 @@ func (t *TaskType) For(n *Node) *TaskType {
 func (t *TaskType) EndsFunction() bool {
 	return t.TimeoutPolicy == TimeOutWorkflow && t.namesPolicy
 }
+
+// IsTriggerMetadata reports whether a schedule or an event handler adds a member with this name to every input.
+func IsTriggerMetadata(name string) bool {
+	switch name {
+	case "_startedByScheduler", "_scheduledTime", "_executedTime", "_executionId", "_schedulerCron", "conductor.event.messageId", "conductor.event.name":
+		return true
+	}
+	return false
+}

@@ -69,6 +69,7 @@ const (
 	RemainingEffects
 	UndeliveredCalls
 	Build
+	StalledAt
 )
 
 // isTime reports whether the values of a field are times.
@@ -95,7 +96,7 @@ var Executions = []Named{
 	{"parentWorkflowId", Parent, OfText}, {"classifier", Classifier, OfText}, {"key", Key, OfText},
 	{"stalled", Stalled, OfText}, {"parkedCalls", ParkedCalls, OfNumber}, {"failedCompensations", FailedCompensations, OfNumber},
 	{"unknownOutcomes", UnknownOutcomes, OfNumber}, {"assumedRetries", AssumedRetries, OfNumber}, {"differentInputs", DifferentInputs, OfNumber},
-	{"remainingEffects", RemainingEffects, OfNumber}, {"undeliveredCalls", UndeliveredCalls, OfNumber}, {"build", Build, OfText},
+	{"remainingEffects", RemainingEffects, OfNumber}, {"undeliveredCalls", UndeliveredCalls, OfNumber}, {"build", Build, OfText}, {"stalledAt", StalledAt, OfText},
 	{"def", WorkflowType, OfText}, {"started", Start, OfNumber}, {"ended", End, OfNumber},
 }
 

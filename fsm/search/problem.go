@@ -12,7 +12,9 @@ import (
 func (f Field) isProblem() bool { return f.isStall() || f.isProblemCount() }
 
 // isStall reports whether f describes a stall. A parked call is one.
-func (f Field) isStall() bool { return f == Stalled || f == ParkedCalls || f == Parked }
+func (f Field) isStall() bool {
+	return f == Stalled || f == StalledAt || f == ParkedCalls || f == Parked
+}
 
 // IsBool reports whether the values of f are true and false.
 func (f Field) IsBool() bool { return f == Stalled || f == Parked }
@@ -40,7 +42,7 @@ func (healthy) Value(f Field) Value {
 	if f.IsBool() {
 		return Bool(false)
 	}
-	return Value{}
+	return Value{Null: f == StalledAt}
 }
 
 // addProblem adds the term of a problem field. Stalled has none, because it changes independently of the execution's record.

@@ -28,7 +28,7 @@ func NeedsPrincipal(b command.Body) bool {
 
 // AuditCommand writes the audit records of a command that has taken effect. The events are those that it has emitted.
 func AuditCommand(s *state.State, c *command.Command, res command.Result, events []command.Event) {
-	if s.Access == nil || res.Repeated && !changesTool(c.Body, events) || res.Ignored {
+	if s.Access == nil || res.Repeated && !changesDeclaration(c.Body, events) || res.Ignored {
 		return
 	}
 	action := command.AuditActionOf(c.Body)
@@ -66,10 +66,10 @@ func AuditCommand(s *state.State, c *command.Command, res command.Result, events
 	appendAudit(s, r)
 }
 
-// changesTool reports whether the registration of an existing version still needs an audit record.
-func changesTool(b command.Body, events []command.Event) bool {
+// changesDeclaration reports whether the registration of an existing version still needs an audit record.
+func changesDeclaration(b command.Body, events []command.Event) bool {
 	c, ok := b.(*command.RegisterFunction)
-	return ok && c.DeclaresTools() && len(events) > 0
+	return ok && (c.DeclaresTools() || c.Settings != nil) && len(events) > 0
 }
 
 // auditTargetOf returns the target of a command's audit record. It hashes the key of a policy, because a record of

@@ -10,13 +10,14 @@ import (
 // callbacks is the callback table, through which lower packages call higher ones. Every State points to it.
 // state.Callbacks documents each field.
 var callbacks = state.Callbacks{
-	Lifecycle:      &LifecycleTable,
-	DoCommand:      DoCommand,
-	RunItem:        RunItem,
-	Unarchive:      archive.Unarchive,
-	RetryNeedsPlan: repair.RetryNeedsPlan,
-	ChildOfCall:    function.ChildOfCall,
-	FinishCall:     function.FinishCall,
-	ContinueStop:   function.ContinueStop,
-	CloseRequests:  function.CloseRequests,
+	Lifecycle:          &LifecycleTable,
+	DoCommand:          DoCommand,
+	RunItem:            RunItem,
+	Unarchive:          archive.Unarchive,
+	RetryNeedsPlan:     repair.RetryNeedsPlan,
+	HasForwardOnlyWork: repair.HasForwardOnlyWork,
+	ChildOfCall:        function.ChildOfCall,
+	FinishCall:         function.FinishCall,
+	ContinueStop:       function.ContinueStop,
+	CloseRequests:      function.CloseRequests,
 }

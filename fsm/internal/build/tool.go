@@ -87,6 +87,9 @@ func KeepToolEdits(s *state.State, p *def.Plan, source []byte) []byte {
 		source = def.CopySettings(source, highest.Source, "pawl")
 	}
 	d, _ := LookupDefinition(s, p.Name, 0)
+	if d.Declared != nil && d.Declared.Description == def.DescriptionOf(highest.Source) { // It is not an operator's edit.
+		return source
+	}
 	if _, given := expr.Get(source, "description"); !given && p.Version > highest.Version && (d.Tool != nil || highest.Tool.Set) {
 		source = def.CopySettings(source, highest.Source, "description")
 	}

@@ -107,6 +107,9 @@ func plainDeclaration(s *state.State, function string) *command.BuildFunction {
 	}
 	d, _ := build.LookupDefinition(s, function, x.Version)
 	x.Tool = d.Tool
+	if x.Settings = d.Declared; d.ForwardOnly {
+		x.Settings = new(d.Declared.OrZero())
+	}
 	for _, p := range s.RequestPlans(function) {
 		request, _ := build.LookupDefinition(s, p.Name, p.Version)
 		x.Requests = append(x.Requests, command.RequestDeclaration{Name: p.RequestName(), Starts: p.RequestStarts, Tool: request.Tool})
@@ -140,7 +143,7 @@ func updateOwnedNames(s *state.State, app string, full bool) *command.Rejection 
 			refreshHints(s, n.Name)
 		}
 		if full && o.Baseline != nil {
-			if rej := applyDeclaration(s, a.Current, o.Baseline); rej != nil {
+			if rej := command.FirstRejection(promoteSettings(s, a.Current, o.Baseline), applyDeclaration(s, a.Current, o.Baseline)); rej != nil {
 				return rej
 			}
 		}

@@ -133,6 +133,9 @@ func addDefinitions(s *state.State, buildName string, functions []command.BuildF
 			s.Definitions.Mut(d).AddedBy = build.ApplicationOf(buildName)
 			refreshHints(s, c.Name)
 		}
+		if rej := addDeclared(s, c, !res.Repeated); rej != nil {
+			return rej
+		}
 		if rej := addMissingRequests(s, c); rej != nil {
 			return rej
 		}

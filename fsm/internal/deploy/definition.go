@@ -66,6 +66,7 @@ func storeDefinition(s *state.State, compiled *def.Plan) {
 		d.Plan, d.Updated = p.ID, s.Now
 		if !compiled.Function && compiled.RequestTo == "" {
 			d.Tool = nil
+			d.Declared, d.AddedMasks = nil, nil
 		}
 	} else {
 		s.Definitions.Insert(&state.Definition{Name: key.Name, Version: key.Version, Plan: p.ID, Created: s.Now, Updated: s.Now, Tool: build.InheritedTool(s, compiled),

@@ -28,6 +28,9 @@ func RestrictToDomain(s *state.State, c *command.RegisterFunction) (allowed *com
 	if definitionIsOutside(d, c.Domain) && d.Strict != c.Strict {
 		allowed.Strict, skipped = d.Strict, append(skipped, command.Join("the option strict of function ", command.Quote(c.Name)))
 	}
+	if definitionIsOutside(d, c.Domain) && c.Settings != nil && !c.Settings.EqualExceptMasks(d.Declared) {
+		skipped = append(skipped, command.Join("the settings of function ", command.Quote(c.Name)))
+	}
 	for _, p := range s.RequestPlans(c.Name) {
 		old, _ := build.LookupDefinition(s, p.Name, p.Version)
 		if definitionIsOutside(old, c.Domain) && keepRequest(allowed, old, p) {

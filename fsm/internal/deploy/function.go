@@ -16,6 +16,9 @@ func RegisterFunction(s *state.State, c *command.RegisterFunction) (command.Resu
 	if rej != nil {
 		return command.Result{}, rej
 	}
+	if rej := registerSettings(s, c); rej != nil {
+		return command.Result{}, rej
+	}
 	c, _ = RestrictToDomain(s, c)
 	registerStrictness(s, c)
 	registerRules(s, c)

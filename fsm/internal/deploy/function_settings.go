@@ -15,7 +15,7 @@ import (
 
 // The settings of a function, such as its masked fields and its time limit, are stored in the definition of each
 // version, so plans and archived executions stay self-contained. PutDefinition keeps these copies equal. Only
-// versions that were registered before SettingsBelongToFunctions can differ.
+// versions that were registered before SettingsBelongToFunctions can differ, and those that declare a time limit in code.
 
 // SettingsBelongToFunctions is the State version from which the versions of a function share their settings.
 const SettingsBelongToFunctions = command.Version14
@@ -34,7 +34,7 @@ const (
 // the other versions receive the settings that it changes.
 func putFunction(s *state.State, p *def.Plan, overwrite bool) (command.Result, *command.Rejection) {
 	current := CurrentSettings(s, p.Name, p.Version)
-	source, _ := def.KeepSettings(p.Source, current)
+	source, _ := def.KeepSettings(keepDeclared(s, p), current)
 	p, problems := registry.CompileDefinition(s, build.KeepToolEdits(s, p, source), def.Compile)
 	if p == nil {
 		return command.Result{}, command.Invalid(problems)
@@ -51,6 +51,9 @@ func putFunction(s *state.State, p *def.Plan, overwrite bool) (command.Result, *
 	if len(replaced) > 0 && !overwrite {
 		return command.Result{}, command.Reject(command.AlreadyExists, "function ", command.Quote(p.Name), " already has a different ", strings.Join(replaced, ", "),
 			"; omit a setting to keep it, or use overwrite to change it in all versions")
+	}
+	if slices.Contains(changed, "timeoutSeconds") && declaredTimeLimit(s, p) != 0 { // The other versions may lack the declared policy.
+		changed = append(changed, "timeoutPolicy")
 	}
 	if rej := shareSettings(s, p, changed); rej != nil {
 		return command.Result{}, rej
@@ -80,7 +83,7 @@ func inheritedSettings(s *state.State, name string) []byte {
 		if size += len(p.Source); size > maxEditedBytes {
 			break
 		}
-		settings = def.InheritSettings(settings, p.Source)
+		settings = def.InheritSettings(settings, inheritableSource(s, p))
 	}
 	if dispatch.StartPolicy(s, name) != nil { // the policy has replaced the limit of an older version
 		settings = def.CopySettings(settings, nil, "rateLimitConfig")
@@ -94,13 +97,17 @@ func shareSettings(s *state.State, from *def.Plan, names []string) *command.Reje
 	for i, p := range slices.Collect(s.FunctionVersions(from.Name, math.MaxInt)) {
 		source := def.CopySettings(p.Source, from.Source, names...)
 		if size += len(source); size > maxEditedBytes || i >= maxEditedVersions {
-			return command.Reject(command.Exhausted, "function ", command.Quote(from.Name), " has too many versions to change their settings at once; delete unused versions first")
+			return rejectManyVersions(from.Name)
 		}
 		if rej := replaceSettings(s, p, source); rej != nil {
 			return rej
 		}
 	}
 	return nil
+}
+
+func rejectManyVersions(function string) *command.Rejection {
+	return command.Reject(command.Exhausted, "function ", command.Quote(function), " has too many versions to change their settings at once; delete unused versions first")
 }
 
 // replaceSettings stores a new source for a registered version, if its settings differ.

@@ -34,7 +34,7 @@ func registerRequests(s *state.State, c *command.RegisterFunction) *command.Reje
 		default:
 			source = def.CopySettings(old.Source, source, "tasks")
 		}
-		if rej := storeRequestDefinition(s, def.WithMasksOf(source, inheritedSettings(s, c.Name))); rej != nil {
+		if rej := storeSource(s, def.WithMasksOf(source, inheritedSettings(s, c.Name))); rej != nil {
 			return rej
 		}
 	}
@@ -53,7 +53,7 @@ func addMissingRequests(s *state.State, c *command.RegisterFunction) *command.Re
 	return registerRequests(s, &missing)
 }
 
-func storeRequestDefinition(s *state.State, source []byte) *command.Rejection {
+func storeSource(s *state.State, source []byte) *command.Rejection {
 	p, problems := def.Compile(source)
 	if p == nil {
 		return command.Invalid(problems)
@@ -70,7 +70,7 @@ func shareMasksWithRequests(s *state.State, function *def.Plan) *command.Rejecti
 	}
 	for _, p := range s.RequestPlans(function.Name) {
 		if source := def.WithMasksOf(p.Source, function.Source); !bytes.Equal(source, p.Source) {
-			if rej := storeRequestDefinition(s, source); rej != nil {
+			if rej := storeSource(s, source); rej != nil {
 				return rej
 			}
 		}

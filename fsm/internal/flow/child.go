@@ -30,7 +30,7 @@ func startChild(s *state.State, r *state.Run, t *state.Task, n *def.Node) {
 	if args.Key != "" && !s.Since(command.OneKeyRule) && WaitsForKey(s, t, state.StartIndexKey{Name: p.Compiled.Name, Key: args.Key}, command.FailExisting) {
 		return
 	}
-	if usesExistingChild(s, r, t, &args) || failForLostChild(s, r, t) {
+	if usesExistingChild(s, r, t, &args) || failForLostChild(s, r, t) || failForForwardOnlyWork(s, r, t) {
 		return
 	}
 	x := &state.Execution{

@@ -35,14 +35,18 @@ func joinedOwnChild(s *state.State, e *state.Execution, t *state.Task, c *state.
 	return ok && !first.Open() && !first.Retried && (s.CallOf(first).Call.Dropped || first.Entry != 0 && first.Entry <= s.CallOf(t).Call.After) && !MayHaveUndone(s, c)
 }
 
-// MayHaveUndone reports whether a child that has ended without success may have undone some of its work.
+// MayHaveUndone reports whether a child that has ended without success may have undone some of its work. It is
+// always true for a forward-only child, so that such a child never resumes.
 func MayHaveUndone(s *state.State, c *state.Execution) bool {
-	return c.UndoStarted() || RefuseUndoneFunction(s, c, true) != nil
+	return c.ForwardOnly() || c.UndoStarted() || RefuseUndoneFunction(s, c, true) != nil
 }
 
 // IsReplaceableChild reports whether a child cannot be resumed, and has left no effect that a new child would repeat
 // without confirmation. A child with a released key is replaced too, because another execution may have that key now.
 func IsReplaceableChild(s *state.State, c *state.Execution) bool {
+	if kept := s.Callbacks.HasForwardOnlyWork(s, c); kept || c.ForwardOnly() {
+		return !kept
+	}
 	if c.HasReleasedKey() {
 		return true
 	}
@@ -201,5 +205,16 @@ func failForLostChild(s *state.State, r *state.Run, t *state.Task) bool {
 	}
 	t.Child = before.Child // so that an operator's retry is refused
 	FailInline(s, r, t, types.TaskStatusFailedTerminal, command.Join("the child ", state.LostChildReason(t)))
+	return true
+}
+
+// failForForwardOnlyWork fails an attempt whose new child could repeat forward-only work, and reports whether it did.
+// An earlier check cannot foresee every replacement, because a JSON step evaluates its input again.
+func failForForwardOnlyWork(s *state.State, r *state.Run, t *state.Task) bool {
+	c, found := s.Find(AttemptWithChild(s, r.E, t).Child)
+	if !found || r.E.ForwardOnly() || c.Parent.Exec != r.E.ID || !s.Callbacks.HasForwardOnlyWork(s, c) {
+		return false
+	}
+	FailInline(s, r, t, types.TaskStatusFailedTerminal, command.Join("a new child could repeat the forward-only work of execution ", c.ID.String()))
 	return true
 }

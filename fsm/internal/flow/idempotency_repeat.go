@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/pawlhq/pawl/fsm/command"
+	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
 	"github.com/pawlhq/pawl/fsm/internal/admin"
 	"github.com/pawlhq/pawl/fsm/internal/build"
@@ -75,7 +76,7 @@ func SentWith(s *state.State, e *state.Execution, input []byte) bool {
 	if e.Event != "" || e.Linked().Schedule != "" {
 		metadata := []byte(state.EmptyObject)
 		for name, value := range expr.Members(e.Input.Bytes()) {
-			if IsTriggerMetadata(name) {
+			if def.IsTriggerMetadata(name) {
 				metadata = expr.SetKey(metadata, name, value)
 			}
 		}
@@ -104,13 +105,4 @@ func HasFirstInput(s *state.State, e *state.Execution, input []byte) bool {
 		given = state.WithInputTemplate(admin.MarkSecrets(s, e, defaults), given)
 	}
 	return state.ComparableInput(given) == first
-}
-
-// IsTriggerMetadata reports whether a schedule or an event handler adds a member with this name to every input.
-func IsTriggerMetadata(name string) bool {
-	switch name {
-	case "_startedByScheduler", "_scheduledTime", "_executedTime", "_executionId", "_schedulerCron", "conductor.event.messageId", "conductor.event.name":
-		return true
-	}
-	return false
 }

@@ -133,6 +133,9 @@ func dropIteration(s *state.State, e *state.Execution, loop, iteration uint32) {
 		if s.Bad.Drop(t.ID) && t.PassedOn && !t.Retried {
 			e.PermBad = state.AddCount(e.PermBad, -1) // only a permissive step is passed with a failure
 		}
+		if t.RareState().ForwardOnlyBelow {
+			dispatch.KeepForwardOnlyMark(s, e)
+		}
 		s.Iterations.Drop(k)
 		dispatch.DiscardTask(s, t)
 	}

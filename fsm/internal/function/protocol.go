@@ -64,7 +64,9 @@ func adoptRules(s *state.State, e *state.Execution, c *command.AdvanceFunction) 
 		selected = command.Rules06
 	}
 	if x.Rules = KnownRules(s, e); x.Rules == command.RulesUnspecified {
-		x.Rules = selected
+		if x.Rules = selected; e.ForwardOnly() {
+			dispatch.MarkAncestors(s, e)
+		}
 	}
 	x.RulesDiffer, x.Strict = x.Rules != selected, c.Strict
 }

@@ -206,7 +206,7 @@ func ParseRequestInput(p *def.Plan, input []byte) (in requestInput, rej *command
 	payload, names := []byte("null"), []byte(nil)
 	for name, value := range expr.Members(input) {
 		switch {
-		case flow.IsTriggerMetadata(name):
+		case def.IsTriggerMetadata(name):
 		case !slices.Contains([]string{"key", "id", "start", "payload", "pawl.types"}, name):
 			return in, command.BadField(command.Join("input.", command.TruncateTo(name, command.MaxName)), "is not a member of a request; allowed are key, id, start and payload")
 		case expr.KindOf(value) == expr.Null:

@@ -58,6 +58,7 @@ func startByTask(s *state.State, e *state.Execution, t *state.Task) {
 		if res, rej = flow.StartFor(s, e, t.ID.Serial, c, flow.ChildWork(s, e, t), undoes); rej != nil {
 			failure = startFailureText(s, t, rej)
 		} else if !res.Repeated {
+			t = s.TaskAt(e, t.ID.Serial) // dispatch.MarkAncestors may have changed the task.
 			flow.ReleaseCallWhenBegun(s, t, res.Exec)
 		}
 	}

@@ -38,7 +38,11 @@ func IsTool(s *state.State, d *state.Definition) bool {
 // ToolSignature returns the description and the schemas of a registered definition. It does not set Name or Start.
 func ToolSignature(s *state.State, d *state.Definition) Tool {
 	p, _ := s.Plans.Get(d.Plan)
-	return MergeToolSignature(s, p.Compiled, d.Tool)
+	t := MergeToolSignature(s, p.Compiled, d.Tool)
+	if d.Tool != nil && t.Description == d.Declared.OrZero().Description { // Only an operator's description overrides the tool's.
+		t.Description = cmp.Or(d.Tool.Description, t.Description)
+	}
+	return t
 }
 
 // MergeToolSignature merges the description and the schemas of a definition with the declared ones.

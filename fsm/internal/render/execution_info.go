@@ -58,6 +58,7 @@ type ExecutionInfo struct {
 	// Stalled is set while the code of a function, or of one of its calls, cannot continue.
 	Stalled     bool
 	StallReason string
+	StalledAt   string // see the function StalledAt
 	ParkedCalls int
 	// RequestFunction and RequestTarget are set for a request. The target is zero until the delivery. Lists omit both.
 	RequestFunction string
@@ -134,6 +135,7 @@ func ExecutionSummary(s *state.State, e *state.Execution) ExecutionInfo {
 	}
 	if t, ok := s.StalledTask(e); ok {
 		i.Stalled, i.StallReason, i.ParkedCalls = true, t.Reason, s.ParkedCallCount(e)
+		i.StalledAt = StalledAt(s, e)
 	}
 	if e.Sampled != nil {
 		i.Trace = e.Sampled.Trace

@@ -152,6 +152,11 @@ func targetOf(s *state.State, e *state.Execution, t *state.Task) (id types.ExecI
 	if s.NodeOf(e, t.Node).Called != def.CallStart {
 		return flow.AttemptWithChild(s, e, t).Child
 	}
+	return detachedTarget(t)
+}
+
+// detachedTarget returns the execution that the detached start t has started or joined.
+func detachedTarget(t *state.Task) (id types.ExecID) {
 	value, _ := expr.Get(t.Output.Bytes(), "workflowId")
 	text, _ := expr.Unquote(value)
 	id, _ = types.ParseExecID(text) // It is zero if the start has not completed.

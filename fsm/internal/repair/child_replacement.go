@@ -20,6 +20,7 @@ import (
 
 // replaceApproved plans the replacement of c, a child that has left effects.
 func (p *Planner) replaceApproved(e *state.Execution, t *state.Task, c *state.Execution, mode state.RevivalMode) {
+	p.guardRepeat(e, t)
 	remade := e.Function == nil && mode != state.ReviveRetry // flow.RecreateTask deletes the task that refers to c.
 	handlers, keeps := flow.KeepsIdentity(p.S, c)
 	if remade || !keeps {
@@ -56,8 +57,11 @@ func (p *Planner) replaceApproved(e *state.Execution, t *state.Task, c *state.Ex
 
 // RetryNeedsPlan reports whether the failed attempt t gets no automatic retry. That is so if the parent or the child is strict,
 // and the retry could start a new child that an operator would have to confirm. Only an operator resumes a child whose
-// failure an earlier run has answered with other work.
+// failure an earlier run has answered with other work. No retry replaces forward-only work.
 func RetryNeedsPlan(s *state.State, e *state.Execution, t *state.Task) bool {
+	if retryRepeatsForwardOnlyWork(s, e, t) {
+		return true
+	}
 	c, ok := flow.ResumableChild(s, e, t)
 	if ok && function.FailureWasAnswered(s, e, c) {
 		return true
@@ -76,6 +80,6 @@ func RetryNeedsPlan(s *state.State, e *state.Execution, t *state.Task) bool {
 
 // mustBeReplaced reports whether a child has started to undo its steps. A retry of its parent then starts a new child.
 func mustBeReplaced(s *state.State, child *state.Execution) bool {
-	return child.Compensating() || child.Compensated() || s.IsMethod(child) && child.Status.Terminal() && child.Status != types.Completed ||
+	return child.Compensating() || child.Compensated() || (s.IsMethod(child) || child.ForwardOnly()) && endedWithoutSuccess(child) ||
 		child.Canceling() && child.Status != types.Completed && s.Since(function.OrphanedFunctionsAreCanceled) || child.HasReleasedKey()
 }

@@ -39,6 +39,9 @@ func refuseByChild(s *state.State, e *state.Execution, t *state.Task, left *int)
 	refuse := func(why ...string) *command.Rejection {
 		return command.Reject(command.Conflict, "cannot continue execution ", e.ID.String(), ": its child ", command.Quote(t.Ref), " ", command.Join(why...))
 	}
+	if rej := refuseUnresumableChild(s, e, t, left); rej != nil {
+		return rej
+	}
 	c, ok := flow.ResumableChild(s, e, t)
 	switch {
 	case s.LostChild(e, t):
@@ -52,6 +55,7 @@ func refuseByChild(s *state.State, e *state.Execution, t *state.Task, left *int)
 		if c.Canceling() {
 			return refuse("is still stopping; wait until execution ", c.ID.String(), " ends")
 		}
+	case c.ForwardOnly(): // It has left nothing, so a new child replaces it.
 	case c.RequestLinks().Read:
 		return refuse("is a request that its function has read; if it is safe to send it again, run `pawl execution rerun ", e.ID.String(), " --from ", t.ID.String(), "`")
 	case !flow.MayHaveUndone(s, c):

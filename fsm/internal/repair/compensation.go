@@ -63,6 +63,9 @@ func rerunFromCompensation(s *state.State, c *command.RerunExecution, t *state.T
 	if !failed {
 		return command.Reject(command.Conflict, "cannot rerun from task ", c.Task.String(), ": this compensation has succeeded, or a later task has repeated it")
 	}
+	if rej := refuseFailedCompensations(s, e); rej != nil {
+		return rej
+	}
 	if len(c.TaskInput) > 0 {
 		row, _ := flow.TakeCompensationRow(s, e, flow.SingleCompensationRange(number))
 		changed := *row.Attempt

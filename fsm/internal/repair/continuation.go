@@ -30,6 +30,7 @@ func OpenRound(s *state.State, c *state.Change) {
 	if s.Since(function.RepairsMarkChildren) {
 		s.Link(e, func(l *state.Links) { l.ContinuedBelow = e.NextSerial })
 	}
+	dispatch.KeepForwardOnlyMark(s, e)
 	c.E, e.LastRetried = e, lastRetried
 	dispatch.ArmExecution(s, e)
 	x := e.Function

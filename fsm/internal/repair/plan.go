@@ -40,6 +40,9 @@ type Planner struct {
 	lost      lostMessages
 	keptLater int
 	keyed     *keyedPlan // nil unless the plan decides the outcomes of keyed children
+	// refusal is set if the plan repeats forward-only work. aboveForwardOnly is a planned execution with such descendants.
+	refusal          *command.Rejection
+	aboveForwardOnly *state.Execution
 }
 
 // ComputePlan computes the plan, and records its decisions for the revivals that follow. ApplyCommand checks the
@@ -56,6 +59,9 @@ func ComputePlan(s *state.State, c *state.Change) *command.Rejection {
 	p.operation(c)
 	p.finishKeyed(c)
 	rej := p.checkResumedBuilds(c)
+	if c.Op != state.OpUpgrade { // An upgrade repeats no task.
+		rej = command.FirstRejection(withReferral(p.forwardOnlyRefusal(), c.ID), rej)
+	}
 	c.Move = p.resumed
 	p.addWarnings(c)
 	c.Result.Plan = p.Finish(c.Op.String(), c.ID)
@@ -160,6 +166,9 @@ func (p *Planner) operation(c *state.Change) {
 func (p *Planner) eachTask(e *state.Execution, visit func(*state.Task)) {
 	p.Hash("", e.ID.Hi, e.ID.Lo, uint64(e.Lineage().Revivals))
 	p.Strict = p.Strict || e.Function != nil && e.Function.Strict
+	if e.Linked().ForwardOnlyBelow {
+		p.aboveForwardOnly = e
+	}
 	from := types.TaskID{Exec: e.ID}
 	if int(e.NextSeq) > p.Left {
 		from.Serial, p.Incomplete = e.NextSerial-min(e.NextSerial, uint32(p.Left/2)), true

@@ -54,6 +54,8 @@ func (p *Planner) resume(e *state.Execution, t *state.Task, mode state.RevivalMo
 		p.replaceChild(e, owner)
 	case !c.Status.Terminal() || c.Status == types.Completed:
 		p.keep(e, t)
+	case c.ForwardOnly():
+		p.replaceChild(e, owner)
 	case c.Sweep == state.SweepReviving || p.Left == 0:
 		p.Incomplete = true
 	case !resumable || !flow.MayHaveUndone(s, c):
@@ -90,7 +92,13 @@ func (p *Planner) resumeChild(e *state.Execution, t *state.Task, c *state.Execut
 
 // replaceChild plans a task whose next attempt starts a new child.
 func (p *Planner) replaceChild(e *state.Execution, t *state.Task) {
+	p.guardRepeat(e, t)
 	c, ok := function.FailedChild(p.S, e, t)
+	if ok && c.ForwardOnly() { // It has left nothing, or the plan is refused.
+		p.add(types.RepairNewKey, e, t, false)
+		p.loseInbox(c)
+		return
+	}
 	if !ok || c.Sweep == state.SweepReviving {
 		p.add(types.RepairNewKey, e, t, true)
 		return
@@ -120,6 +128,7 @@ func (p *Planner) repeatEarlierRounds(e *state.Execution, risk string) {
 	if e.Function == nil || p.S.IsMethod(e) || e.Lineage().Round == 0 {
 		return
 	}
+	p.guardEarlierRounds(e)
 	p.addDeletedCalls(e, "earlier rounds")
 	p.Note(command.Join("execution ", e.ID.String(), " may have effects from before a `continue_with`, a restart or a rerun, and ", risk))
 }
@@ -156,6 +165,7 @@ func (p *Planner) RepeatAll(e *state.Execution) {
 
 // discardCorrection plans a task that becomes new work without the input that an operator has provided.
 func (p *Planner) discardCorrection(e *state.Execution, t *state.Task) {
+	p.guardRepeat(e, t)
 	p.Note("it discards the corrected input of a call, so the original arguments apply again (rerun with `--task-input` or `--input` to correct them)")
 	p.add(types.RepairNewKey, e, t, true)
 	p.keyed.mark(p.S, e, t)
@@ -164,6 +174,9 @@ func (p *Planner) discardCorrection(e *state.Execution, t *state.Task) {
 // repeat plans a task that becomes new work. undone is the result of function.CompensatedKeys.
 func (p *Planner) repeat(e *state.Execution, t *state.Task, undone map[string]bool) {
 	s := p.S
+	if !s.IsUndoTask(e, t) {
+		p.guardRepeat(e, t)
+	}
 	if receivedMessage(s, e, t) {
 		p.add(types.RepairDiscard, e, t, false)
 		p.loseMessage(e, t)

@@ -23,6 +23,9 @@ func FindRerunTask(s *state.State, c *state.Change) (rej *command.Rejection) {
 	if c.From, rej = FindTaskInTree(s, rerunCommand(c), c.E); rej != nil {
 		return rej
 	}
+	if rej = RefuseForwardOnly(s, &state.Change{Op: c.Op, ID: c.From.ID.Exec}); rej != nil {
+		return rej
+	}
 	_, rej = again(s, c.From.ID.Exec, c.Phrase())
 	return rej
 }

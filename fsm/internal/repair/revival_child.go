@@ -33,7 +33,7 @@ func RetryChild(s *state.State, e *state.Execution, i state.Item) (again bool) {
 // CheckChildResumable rejects a finished child that cannot resume with its parent. For a function, it also selects the
 // calls to retry.
 func CheckChildResumable(s *state.State, c *state.Change) *command.Rejection {
-	resumes := mayResumeWithParent(s, c.E, c.From)
+	resumes := !c.E.ForwardOnly() && mayResumeWithParent(s, c.E, c.From)
 	if resumes && c.E.Function != nil && s.Since(command.Repairs) {
 		r := analyzeRetry(s, c.E, state.RetryChange{})
 		s.Spend(r.Rows / effects.RowsPerUnit)

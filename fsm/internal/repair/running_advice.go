@@ -23,7 +23,8 @@ type Termination struct {
 func TerminationOf(s *state.State, e *state.Execution) Termination {
 	x := Termination{Root: e, Unsafe: e.Options().Compensable}
 	for range state.MaxDepth {
-		x.Unsafe = x.Unsafe || s.IsMethod(x.Root) || x.Root.Compensating() || x.Root.Canceling() || x.Root.Stopping() || len(x.Root.Joiners) > 0
+		x.Unsafe = x.Unsafe || s.IsMethod(x.Root) || x.Root.Compensating() || x.Root.Canceling() || x.Root.Stopping() || len(x.Root.Joiners) > 0 ||
+			x.Root.Linked().ForwardOnlyBelow
 		parent := s.ParentOf(x.Root)
 		if parent == nil || parent.Status.Terminal() {
 			break

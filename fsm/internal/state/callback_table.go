@@ -15,6 +15,8 @@ type Callbacks struct {
 	Unarchive func(*State, *Execution)
 	// RetryNeedsPlan reports whether the automatic retry of a child would need a repair plan that an operator confirms.
 	RetryNeedsPlan func(*State, *Execution, *Task) bool
+	// HasForwardOnlyWork reports whether replacing an execution could repeat an effect of a forward-only function.
+	HasForwardOnlyWork func(*State, *Execution) bool
 
 	// The control flow calls the remaining functions where a durable function differs from a JSON workflow.
 

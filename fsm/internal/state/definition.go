@@ -27,6 +27,9 @@ type Definition struct {
 	AddedBy   string
 	Unclaimed bool   // no worker has registered this function or request yet
 	Domain    string // of the worker that has registered it
+	// Declared holds the settings from the code, and AddedMasks the masked fields that no operator has listed. Both are immutable.
+	Declared   *command.FunctionSettings
+	AddedMasks []string
 }
 
 // DefinitionKey identifies one version of a definition or a schema.
@@ -55,6 +58,8 @@ func (d *Definition) Fields(f *store.Codec) {
 	f.Flag(160, &d.Unclaimed)
 	store.Str(f, 161, &d.Domain)
 	f.Flag(200, &d.ForwardOnly)
+	store.Optional(f, 210, &d.Declared, (*command.FunctionSettings).Fields)
+	store.Each(f, 211, &d.AddedMasks, store.Str)
 }
 
 // ToolDiffers reports whether a declaration would change the tool of a version.

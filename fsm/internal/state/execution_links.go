@@ -21,6 +21,9 @@ type Links struct {
 	// RepairApproved means that a confirmed plan resumes this finished child past its error handler, or replaces it
 	// despite its effects. The next revival clears it.
 	RepairApproved bool
+	// ForwardOnlyBelow means that a task has had a forward-only descendant. ForwardOnlyEarlier means that such a task
+	// was deleted with its round or its iteration. See dispatch.MarkAncestors.
+	ForwardOnlyBelow, ForwardOnlyEarlier bool
 
 	Request   *RequestLinks
 	Uncertain *UncertainCalls
@@ -38,6 +41,7 @@ type startLinks struct {
 	Options      *StartOptions
 	Permit       PermitLinks
 	SupersededBy types.ExecID // the newer execution that replaced it before its first step
+	DetachedBy   types.TaskID // the task that started it as a detached execution
 }
 
 // failureLinks connects a failed execution and its failure workflow.
@@ -103,6 +107,9 @@ func (l *Links) fields(f *store.Codec) {
 	store.Optional(f, 170, &l.Replay, (*ReplayJob).fields)
 	store.Num(f, 185, &l.ContinuedBelow)
 	store.Optional(f, 186, &l.ChildMarks, (*ChildMarks).fields)
+	f.Flag(210, &l.ForwardOnlyBelow)
+	f.Flag(211, &l.ForwardOnlyEarlier)
+	command.TaskIDField(f, 212, &l.DetachedBy)
 }
 
 // Linked returns a copy of the links of an execution.

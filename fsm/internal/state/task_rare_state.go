@@ -27,13 +27,15 @@ type RareState struct {
 	ExactTimeout bool
 	Lost         bool // the attempt timed out because its short lease expired
 	Parking      ParkingRole
-	progress     *Progress
-	Edit         *InputEdit
+	// ForwardOnlyBelow is set if the attempt has a forward-only descendant; see dispatch.MarkAncestors.
+	ForwardOnlyBelow bool
+	progress         *Progress
+	Edit             *InputEdit
 }
 
 // Empty reports whether no field is set.
 func (r *RareState) Empty() bool {
-	return !r.Lost && r.Edit == nil && r.Assigned == nil && r.Superseded == nil && r.Key == KeyOrigin{} && r.Items == nil && r.Limits == "" && r.Spared == Sparing{} &&
+	return !r.Lost && !r.ForwardOnlyBelow && r.Edit == nil && r.Assigned == nil && r.Superseded == nil && r.Key == KeyOrigin{} && r.Items == nil && r.Limits == "" && r.Spared == Sparing{} &&
 		r.Compensation == 0 && r.Stalls == 0 && r.Returns == 0 && r.Parking == NoParking && !r.ExactTimeout && r.UnblockedAt == 0 && r.progress == nil && r.reservations == nil
 }
 
@@ -113,12 +115,14 @@ func (x *InputEdit) fields(f *store.Codec) {
 	store.Each(f, 2, &x.Baseline, store.Num)
 }
 
+// returnFields continues the fields of a task with its returned leases and its forward-only mark.
 func (t *Task) returnFields(f *store.Codec) {
-	if t.Rare == nil && f.Has(147) {
+	if t.Rare == nil && (f.Has(147) || f.Has(210)) {
 		t.Rare = &RareState{}
 	}
 	if t.Rare != nil {
 		store.Num(f, 147, &t.Rare.Returns)
+		f.Flag(210, &t.Rare.ForwardOnlyBelow)
 	}
 }
 

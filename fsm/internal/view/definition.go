@@ -18,6 +18,8 @@ type DefinitionInfo struct {
 	Created types.Millis
 	Updated types.Millis
 	Source  []byte // as registered
+	// DeclaredSchema is the input schema that a function declares in code, or "".
+	DeclaredSchema string
 }
 
 // TaskTypeInfo is a registered task type.
@@ -46,7 +48,7 @@ func (v View) Definitions() iter.Seq[DefinitionInfo] {
 
 func (v View) definition(d *state.Definition) DefinitionInfo {
 	p, _ := StateOf(v).Plans.Get(d.Plan)
-	return DefinitionInfo{Name: d.Name, Version: d.Version, Created: d.Created, Updated: d.Updated, Source: p.Source.Raw}
+	return DefinitionInfo{Name: d.Name, Version: d.Version, Created: d.Created, Updated: d.Updated, Source: p.Source.Raw, DeclaredSchema: d.Declared.OrZero().InputSchema}
 }
 
 // Compile compiles a definition as command.PutDefinition would as of the View, or as

@@ -18,6 +18,13 @@ func (v View) KeptSettings(source []byte) (names []string) {
 	return names
 }
 
+// OverriddenSettings names the settings of a registration that an operator's edit of the definition overrides.
+//
+//go:noinline
+func (v View) OverriddenSettings(c *command.RegisterFunction) []string {
+	return deploy.OverriddenSettings(StateOf(v), c)
+}
+
 // VersionOutsideDomain returns the highest version of a function that a worker outside a domain has registered, or 0.
 //
 //go:noinline

@@ -106,11 +106,11 @@ func (a advisor) adviseRetry(e *state.Execution, retry trial) string {
 func (a advisor) retry(e *state.Execution) trial {
 	line := command.Join("pawl execution retry ", e.ID.String())
 	plain := a.try(line, &command.RetryExecution{Exec: e.ID})
-	if e.Function != nil || plain.Rejection != nil || plain.risk() == 0 {
+	if e.Function != nil || plain.Rejection != nil && !e.Linked().ForwardOnlyBelow || plain.risk() == 0 {
 		return plain
 	}
 	resumed := a.try(command.Join(line, " --resume-children"), &command.RetryExecution{Exec: e.ID, ResumeSubworkflows: true})
-	if resumed.Rejection == nil && resumed.risk() < plain.risk() {
+	if resumed.Rejection == nil && (plain.Rejection != nil || resumed.risk() < plain.risk()) {
 		return resumed
 	}
 	return plain

@@ -6,6 +6,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/internal/apply"
+	"github.com/pawlhq/pawl/fsm/internal/build"
 	"github.com/pawlhq/pawl/fsm/internal/flow"
 	"github.com/pawlhq/pawl/fsm/internal/function"
 	"github.com/pawlhq/pawl/fsm/internal/registry"
@@ -61,7 +62,7 @@ func (v View) Prove(c *command.Command, checker registry.Checker) (*command.Comm
 	}
 	proven := *c
 	proven.Proof = check.Proof(list)
-	if len(list) > 0 && senderCanCorrect(StateOf(v), c.Body) {
+	if len(list) > 0 && senderCanCorrect(StateOf(v), c.Body) && !v.HasDeclaredSchema(c.Body) { // see build.CheckDeclaredInput
 		rej := command.BadField(check.What, proven.Proof.Fault)
 		for _, p := range list {
 			rej.Problems = append(rej.Problems, command.Problem{Path: registry.FieldPath(check.What, p.Path), Message: p.Message})
@@ -96,6 +97,9 @@ func (v View) SchemaCheckOf(b command.Body) (registry.SchemaCheck, bool) {
 	switch c := apply.CanonicalBody(StateOf(v), b).(type) {
 	case *command.StartExecution:
 		if p, rej := flow.PlanToStart(StateOf(v), c); rej == nil {
+			if check, needed := build.DeclaredInputCheck(StateOf(v), p, c); needed {
+				return check, true
+			}
 			return registry.InputCheck(StateOf(v), p, c.Input)
 		}
 	case *command.RerunExecution, *command.UpgradeExecution, *command.Bulk:
@@ -118,6 +122,16 @@ func (v View) SchemaCheckOf(b command.Body) (registry.SchemaCheck, bool) {
 		}
 	}
 	return registry.SchemaCheck{}, false
+}
+
+// HasDeclaredSchema reports whether b is a start whose input must match a schema that its function declares in code.
+func (v View) HasDeclaredSchema(b command.Body) bool {
+	c, ok := b.(*command.StartExecution)
+	if !ok || len(c.Definition) > 0 {
+		return false
+	}
+	p, rej := flow.PlanToStart(StateOf(v), c)
+	return rej == nil && build.DeclaredSchema(StateOf(v), p, c) != ""
 }
 
 // senderCanCorrect reports whether a payload that does not match its schema is refused, so that its

@@ -37,6 +37,11 @@ func (b *builds) Register(ctx context.Context, req *apiv1.RegisterBuildRequest) 
 	if info.Percent == 0 {
 		res.Warnings = append(res.Warnings, noShareWarning(&info))
 	}
+	for i := range c.Functions {
+		for _, ignored := range ignoredSettings(v, req.Functions[i].GetSettings(), &c.Functions[i].RegisterFunction) {
+			res.Warnings = append(res.Warnings, ignored.Warning)
+		}
+	}
 	for i := range c.Steps {
 		_, overridden := v.PlanStepDefaults(&c.Steps[i])
 		if warning := cmp.Or(overrideWarning(c.Steps[i].Name, overridden), totalTimeoutWarning(req.Steps[i])); warning != "" {

@@ -155,9 +155,9 @@ func (d *definitions) Get(ctx context.Context, req *apiv1.GetDefinitionRequest) 
 	if !ok {
 		return nil, wire.ReadError(wire.NotFound("definition", numbered(req.Name, req.Version)))
 	}
-	def := definition(v, &info)
-	def.Source = wire.Text(info.Source)
-	return &apiv1.GetDefinitionResponse{Definition: def, Position: wire.Position(v).String()}, nil
+	found := definition(v, &info)
+	found.Source = wire.Text(def.WithDeclaredSchema(info.Source, info.DeclaredSchema))
+	return &apiv1.GetDefinitionResponse{Definition: found, Position: wire.Position(v).String()}, nil
 }
 
 func definition(v fsm.View, d *fsm.DefinitionInfo) *apiv1.Definition {

@@ -38,6 +38,9 @@ func (f *functions) Register(ctx context.Context, req *apiv1.RegisterFunctionReq
 	if supported {
 		res.Protocol = fsm.FunctionProtocol
 	}
+	if err := f.reportSettings(ctx, req.Settings, register, res); err != nil {
+		return nil, err
+	}
 	if err = f.reportSkipped(ctx, register, res); err == nil && triggers != nil {
 		triggers.Domain = register.Domain
 		err = f.setTriggers(ctx, triggers, res)
@@ -56,6 +59,9 @@ func (f *functions) registerCommands(ctx context.Context, req *apiv1.RegisterFun
 	}
 	register := &fsm.RegisterFunction{Name: req.Name, Entity: req.Entity, Version: req.Version, Protocol: wire.CommandProtocol(req.Protocol),
 		Requests: declaredRequests(req), Strict: req.Strict, ForwardOnly: req.ForwardOnly}
+	if err := f.declareSettings(ctx, req.Settings, register); err != nil {
+		return nil, nil, err
+	}
 	return register, triggers, f.declareTools(ctx, req, register)
 }
 
