@@ -20,7 +20,7 @@ from pawl._transport.http2 import NEEDS_HTTP2, Download, Stream
 from pawl._transport.nodes import Backoff, Node, Nodes
 from pawl._transport.settings import Settings
 from pawl._version import __version__
-from pawl.api.v1 import execution_pb2, task_pb2
+from pawl.api.v1 import build_pb2, execution_pb2, task_pb2
 from pawl.api.v1.cluster_pb2 import ClusterStatusRequest
 from pawl.api.v1.function_pb2 import ListFeaturesRequest
 
@@ -54,7 +54,8 @@ class Method:
 @functools.cache
 def method_of(request: Descriptor) -> Method:
     """Returns the RPC that takes this type of request."""
-    files = request.file, execution_pb2.DESCRIPTOR, task_pb2.DESCRIPTOR  # stream.proto has no service of its own.
+    # drain.proto and stream.proto have no service of their own.
+    files = request.file, build_pb2.DESCRIPTOR, execution_pb2.DESCRIPTOR, task_pb2.DESCRIPTOR
     methods = [m for f in files for s in f.services_by_name.values() for m in s.methods if m.input_type == request]
     if not methods:
         raise TypeError(f"{request.full_name} is not the request of an RPC")
