@@ -17,7 +17,7 @@ AGENTS_PYTEST = $(AGENTS_ENV) $(if $(shell $(LOOPBACK_ONLY) echo available 2>/de
 
 # These files run in further processes. The storage tests are slow, and a sandbox serves at most 256 declarations.
 AGENTS_SECOND = $(patsubst %,$(AGENTS)/test_%.py,storage recorded_values tool_values mcp_server differential_openai differential_pydantic)
-AGENTS_THIRD = $(patsubst %,$(AGENTS)/test_%.py,openai_runs pydantic_runs)
+AGENTS_THIRD = $(patsubst %,$(AGENTS)/test_%.py,forward_only openai_runs pydantic_runs)
 agents-test:
 	$(AGENTS_PYTEST) $(AGENTS_SECOND) & second=$$!; $(AGENTS_PYTEST) $(AGENTS_THIRD) & third=$$!; \
 	  $(AGENTS_PYTEST) $(AGENTS) $(addprefix --ignore=,$(AGENTS_SECOND) $(AGENTS_THIRD)); status=$$?; \

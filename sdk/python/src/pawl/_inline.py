@@ -9,7 +9,7 @@ import os
 import sys
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from types import FrameType
-from typing import Any, TypedDict, TypeVar, Unpack, overload
+from typing import Any, Literal, TypedDict, TypeVar, Unpack, overload
 
 from pawl._duration import Duration
 from pawl._errors import PayloadError
@@ -164,3 +164,8 @@ def with_ref_tag(step: InlineStep[T], tag: str) -> InlineStep[T]:
     tagged = copy.copy(step)
     tagged._ref_tag = tag
     return tagged
+
+
+def set_on_error(step: InlineStep[Any], on_error: Literal["raise"] | None) -> None:
+    """Applies the option to every call of a step. An agent makes its own calls, so its user cannot set it there."""
+    step._raise_errors = step.options(on_error=on_error)._raise_errors

@@ -1,12 +1,14 @@
 """Finds the calls of forward-only executions that wait for a fix, so that a test fails instead of waiting too."""
 
 from collections.abc import Iterable
+from contextlib import suppress
 
 from pawl._client.client import Client
 from pawl._client.records import Remedy, WaitReason
-from pawl._errors import ClusterError
+from pawl._errors import ClusterError, NotFound
 from pawl._threads import run_to_end
-from pawl.api.v1.execution_pb2 import ExplainExecutionRequest, ListExecutionsRequest
+from pawl.api.v1.execution_pb2 import ExplainExecutionRequest, GetExecutionRequest, ListExecutionsRequest
+from pawl.api.v1.task_pb2 import GetTaskRequest
 
 _MAX_EXECUTIONS = 1000
 _REQUEST_SECONDS = 5
@@ -27,6 +29,13 @@ class WaitingCalls:
     def __init__(self, client: Client) -> None:
         self._client = client
         self.seen: set[tuple[str, str]] = set()  # execution ids and calls
+
+    def ignore_caller(self, execution_id: str) -> None:
+        """Marks the call of a child as seen. The kit terminates a stalled child, which parks that call."""
+        with suppress(NotFound):
+            if parent := self._client.call(GetExecutionRequest(execution_id=execution_id)).execution.parent_task_id:
+                task = self._client.call(GetTaskRequest(task_id=parent)).task
+                self.seen.add((task.execution_id, task.ref))
 
     def unseen(self) -> dict[tuple[str, str], str]:
         """Returns the failure message for each waiting call that the test has not seen."""

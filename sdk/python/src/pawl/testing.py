@@ -614,6 +614,7 @@ class Sandbox:
         self._in_background(lambda: self._terminate(execution_id, reason[:1000]))
 
     def _terminate(self, execution_id: str, reason: str) -> None:
+        self._repeats.waiting.ignore_caller(execution_id)
         with suppress(Conflict):  # explore also terminates the execution of a failed run.
             self.client.execution(execution_id).terminate(reason)
 

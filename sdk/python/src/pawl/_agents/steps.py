@@ -16,7 +16,7 @@ from pawl._context import NEEDS_IN_FUNCTION, current_tool, inside_function_tool
 from pawl._duration import Duration
 from pawl._errors import Defect, Failure, PawlError, RetryAfter, StepFailed, Terminal
 from pawl._in_function import is_in_function, raise_if_canceled
-from pawl._inline import InlineStep, inline_step, with_ref_tag
+from pawl._inline import InlineStep, inline_step, set_on_error, with_ref_tag
 from pawl._payload import digest_value, message_of, to_json
 from pawl._replay.branches import current_branch
 from pawl._replay.event_loop import TaskBranch
@@ -88,7 +88,7 @@ class AgentSteps:
             strict = None if suffix.startswith("tool") else False  # A prompt may change, even in a strict function.
             defaults: Record = {name: value for name, value in (options or {}).items() if name != "on_error"}
             step = self.declared[suffix] = inline_step(f"{self.name}.{suffix}", strict=strict, **defaults)
-            step._raise_errors = step.options(on_error=(options or {}).get("on_error"))._raise_errors
+            set_on_error(step, (options or {}).get("on_error"))
         return self.declared[suffix]
 
 
