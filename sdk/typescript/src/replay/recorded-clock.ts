@@ -45,7 +45,9 @@ export class RecordedClock {
       return
     }
     this.millis = clockMillis ? Number(clockMillis) : Math.max(this.millis, Number(endedMillis))
-    if (entry > (this.untimedEntry ?? 0)) this.untimedEntry = undefined
+    // Before its report, the unknown time may still exceed this one. For example, a cancellation can precede all calls.
+    const { untimedEntry = 0 } = this
+    if (untimedEntry < entry && untimedEntry <= this.reportedEntry) this.untimedEntry = undefined
   }
 
   /** Returns the value of AdvanceReport.clock_millis. It must be called for each report. */

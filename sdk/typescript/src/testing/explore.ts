@@ -31,7 +31,7 @@ const timerMarginMillis = 2000
 /** The name of a fault is its kind followed by the reference name of a call. */
 const faultKinds = ['crash after', 'cancel during', 'fail before', 'fail after'] as const
 /** In a forward-only execution, a step has its effect and then fails until it stalls. It is then retried or canceled. */
-type OutageKind = 'retry stalled' | 'cancel stalled'
+type OutageKind = 'outage after' | 'cancel stalled'
 type FaultKind = (typeof faultKinds)[number] | 'timeout during' | 'retry after' | OutageKind
 
 /** The result of one run of explore. */
@@ -261,7 +261,7 @@ export class Injector<Out> {
       const { task } = await this.harness.client.api.tasks.get({ taskId })
       const delay = task?.compensation ? undefined : await this.timeUntilTimer(step)
       const kinds: FaultKind[] = task?.compensation ? ['crash after'] : [...faultKinds, 'retry after']
-      if (step.forwardOnly) kinds.push('retry stalled')
+      if (step.forwardOnly) kinds.push('outage after')
       if (step.forwardOnly && !task?.compensation) kinds.push('cancel stalled')
       kind = this.visit(ref, (delay ?? 0) < shortTimerMillis ? kinds : [...kinds, 'timeout during'])
       if (this.tries > 0) await pause(this.jitter(ref, kind !== undefined))
@@ -275,7 +275,7 @@ export class Injector<Out> {
         this.delayed.set(taskId, outcome)
         throw new Snooze((delay ?? 0) + timerMarginMillis)
       }
-      if (kind === 'retry stalled' || kind === 'cancel stalled') {
+      if (kind === 'outage after' || kind === 'cancel stalled') {
         this.outages.set(`${idempotencyKey} ${ref}`, kind)
         throw outageError()
       }
@@ -336,7 +336,7 @@ export class Injector<Out> {
     const { executionId, call, idempotencyKey, actions } = stall
     const outage = `${idempotencyKey} ${call}`
     if (this.outages.get(outage) === 'cancel stalled') {
-      this.outages.set(outage, 'retry stalled')
+      this.outages.set(outage, 'outage after')
       this.resumes-- // A shielded call still needs its retry.
       await this.cancel()
     } else {

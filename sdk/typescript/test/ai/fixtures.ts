@@ -17,8 +17,13 @@ export const attemptsOf = async (run: pawl.Execution<unknown>, step: string) =>
 let served = 0
 
 /** Declares a function, and serves everything that was declared since the previous call. */
-export function serve(t: TestContext, body: () => unknown, hooks?: pawl.WorkerOptions['hooks']) {
-  const fn = pawl.fn(`function_${served}`, body)
+export function serve(
+  t: TestContext,
+  body: () => unknown,
+  hooks?: pawl.WorkerOptions['hooks'],
+  declare: typeof pawl.durableFn = pawl.fn,
+) {
+  const fn = declare(`function_${served}`, body)
   const worker = work(t, { serve: pawl.declared().slice(served), hooks })
   served = pawl.declared().length
   return { fn, worker, start: () => kit.start(fn, undefined), run: () => kit.run(fn, undefined) }
