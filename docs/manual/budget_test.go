@@ -52,8 +52,10 @@ func TestUserPagesStayWithinTheWordBudget(t *testing.T) {
 }
 
 func TestOverviewsStayShort(t *testing.T) {
-	if got := countWords(readFile(t, "README.md")); got > 700 {
-		t.Errorf("README.md has %d words, want at most 700", got)
+	for name, limit := range map[string]int{"README.md": 700, "docs/stuck.md": 600} {
+		if got := countWords(readFile(t, name)); got > limit {
+			t.Errorf("%s has %d words, want at most %d", name, got, limit)
+		}
 	}
 	for name, limit := range map[string]int{"docs/performance.md": 120, "ARCHITECTURE.md": 300} {
 		if got := strings.Count(readFile(t, name), "\n"); got > limit {

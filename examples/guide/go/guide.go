@@ -13,10 +13,10 @@ var refund = pawl.NewStep("refund", bank.RefundIfCharged) // func(context.Contex
 var charge = pawl.NewStep("charge", bank.Charge,
 	pawl.Retries(3), pawl.StepTimeout(30*time.Second), pawl.Strict(), pawl.CompensatedBy(refund))
 
-var checkout = pawl.NewFunction("checkout", func(c *pawl.Context, cents int) (string, error) {
+var checkout = pawl.NewDurable("checkout", func(c *pawl.Context, cents int) (string, error) {
 	charge.Must(c, cents)
 	return shipped.Wait(c, pawl.Timeout(72*time.Hour))
-}, pawl.StrictFunction())
+})
 
 func placeOrder(ctx context.Context, client *pawl.Client) (string, error) {
 	ctx = pawl.WithRequestContext(ctx, map[string]string{"tenant": "acme"})

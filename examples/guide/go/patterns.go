@@ -12,14 +12,14 @@ var issueTicket = pawl.NewFunction("issue_ticket", func(c *pawl.Context, _ struc
 	return []any{pawl.UUID(c), pawl.Now(c), pawl.Random(c), c.ExecutionID()}, nil
 }, pawl.StrictFunction())
 
-var membership = pawl.NewFunction("membership", func(c *pawl.Context, month int) (int, error) {
+var membership = pawl.NewDurable("membership", func(c *pawl.Context, month int) (int, error) {
 	charge.Must(c, 900)
 	pawl.SetState(c, map[string]int{"paid": month})
 	if err := pawl.Sleep(c, 30*24*time.Hour); err != nil {
 		return 0, err
 	}
 	return 0, pawl.ContinueWith(month + 1)
-}, pawl.StrictFunction(), pawl.OnContinue(pawl.DiscardCompensations))
+})
 
 var awaitExport = pawl.NewStep("await_export", func(ctx context.Context, name string) (bool, error) {
 	if !exportReady(ctx, name) {

@@ -23,7 +23,7 @@ def charge(cents: int) -> None:
     bank.charge(cents, pawl.attempt().idempotency_key)
 
 
-@pawl.function(strict=True)
+@pawl.durable
 def checkout(cents: int) -> str:
     charge(cents)
     return shipped.wait(timeout=timedelta(days=3))

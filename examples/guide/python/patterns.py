@@ -15,7 +15,7 @@ def issue_ticket() -> list[str]:
     return [pawl.uuid(), pawl.now().isoformat(), str(pawl.random()), pawl.execution_id()]
 
 
-@pawl.function(strict=True, on_continue="discard")
+@pawl.durable
 def membership(month: int) -> None:
     charge(900)
     pawl.set_state(paid=month)

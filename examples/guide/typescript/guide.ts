@@ -10,7 +10,7 @@ export const charge = pawl.step(
   (cents: number) => bank.charge(cents, pawl.attempt().idempotencyKey),
 )
 
-export const checkout = pawl.fn('checkout', { strict: true }, async (cents: number) => {
+export const checkout = pawl.durableFn('checkout', async (cents: number) => {
   await charge(cents)
   return shipped.wait({ timeout: '3 days' })
 })

@@ -7,7 +7,7 @@ export const issueTicket = pawl.fn('issue_ticket', { strict: true }, async () =>
   return [pawl.uuid(), pawl.now().toISOString(), String(pawl.random()), pawl.executionId()]
 })
 
-export const membership = pawl.fn('membership', { strict: true, onContinue: 'discard' }, async (month: number) => {
+export const membership = pawl.durableFn('membership', async (month: number) => {
   await charge(900)
   pawl.setState({ paid: month })
   await pawl.sleep('30 days')

@@ -20,13 +20,13 @@ type order struct {
 
 var countries = []string{"US"}
 
-var _ = pawl.NewFunction("order", func(c *pawl.Context, o order) (bool, error) {
-	charge.Must(c, o) // Must fails the function if the step fails. Call returns the error.
+var _ = pawl.NewDurable("order", func(c *pawl.Context, o order) (bool, error) {
+	charge.Must(c, o) // After a terminal error, Must fails the function. Call returns the error.
 	if _, err := pawl.WaitFor[struct{}](c, "packed"); err != nil {
 		return false, err
 	}
 	return ship.Call(c, o)
-}, pawl.StrictFunction())
+})
 
 var charge = pawl.NewStep("charge", func(ctx context.Context, o order) (bool, error) {
 	return true, callProvider(ctx, "charge "+o.Customer)
@@ -34,7 +34,7 @@ var charge = pawl.NewStep("charge", func(ctx context.Context, o order) (bool, er
 
 var ship = pawl.NewStep("ship", func(ctx context.Context, o order) (bool, error) {
 	if !slices.Contains(countries, o.Country) {
-		return false, pawl.Terminal(fmt.Errorf("cannot ship to %s", o.Country))
+		return false, fmt.Errorf("cannot ship to %s", o.Country)
 	}
 	return true, callProvider(ctx, "ship "+o.Customer)
 })

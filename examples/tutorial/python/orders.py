@@ -6,7 +6,7 @@ import pawl
 COUNTRIES = ["US"]
 
 
-@pawl.function(strict=True)
+@pawl.durable
 def order(customer: str, country: str) -> None:
     charge(customer)
     pawl.wait_for("packed", dict)
@@ -21,7 +21,7 @@ def charge(customer: str) -> None:
 @pawl.step
 def ship(customer: str, country: str) -> None:
     if country not in COUNTRIES:
-        raise pawl.Terminal(f"cannot ship to {country}")
+        raise ValueError(f"cannot ship to {country}")
     call_provider(f"ship {customer}")
 
 

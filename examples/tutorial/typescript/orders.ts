@@ -9,7 +9,7 @@ interface Order {
 
 const countries = ['US']
 
-pawl.fn('order', { strict: true }, async (order: Order) => {
+pawl.durableFn('order', async (order: Order) => {
   await charge(order)
   await pawl.waitFor('packed')
   await ship(order)
@@ -18,7 +18,7 @@ pawl.fn('order', { strict: true }, async (order: Order) => {
 const charge = pawl.step('charge', (order: Order) => callProvider(`charge ${order.customer}`))
 
 const ship = pawl.step('ship', async (order: Order) => {
-  if (!countries.includes(order.country)) throw new pawl.Terminal(`cannot ship to ${order.country}`)
+  if (!countries.includes(order.country)) throw new Error(`cannot ship to ${order.country}`)
   await callProvider(`ship ${order.customer}`)
 })
 
