@@ -104,6 +104,8 @@ func flagOffers(cmd *cobra.Command, name string) cli.Offers {
 		return cli.FixedOffers("COMPLETED", "FAILED", "FAILED_WITH_TERMINAL_ERROR", "IN_PROGRESS")
 	case "execution rerun --from":
 		return cli.FromCluster(work.TaskOffers)
+	case "execution resolve --call":
+		return cli.FromCluster(work.ResolvableCallOffers)
 	case "handler events --name":
 		return cli.RegistryOffers("handler")
 	case "policy keys --key", "policy set --key", "policy open --key", "policy close --key":

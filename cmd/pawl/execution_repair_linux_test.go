@@ -50,3 +50,11 @@ func TestTerminalConfirmsOnlyAPlanThatWasAccepted(t *testing.T) {
 	d.inTerminal(t, 0, "execution restart $paid $executionId", "n\ny\n", "skipped "+d.vars["paid"], d.vars["executionId"]+"  restarted")
 	d.inTerminal(t, 0, "execution restart --query def=payroll", "y\n", "may repeat an effect", d.vars["paid"]+"  restarted")
 }
+
+func TestTerminalDoesNotAskBeforeAForwardOnlyRetry(t *testing.T) {
+	d := newForwardDesk(t)
+	d.stall("payout", "a")
+	for _, selection := range []string{"$a", "--query def=payout"} {
+		d.inTerminal(t, 0, "execution retry "+selection, "n\n", "warning:", "--again", "retried")
+	}
+}

@@ -33,7 +33,7 @@ var helpSections = map[string][]helpSection{
 		{title: "Start and inspect", common: "start list get watch why history stream trace"},
 		{title: "Send messages", common: "signal request message"},
 		{title: "Pause or stop", common: "pause resume cancel terminate"},
-		{title: "Repair a finished execution", common: "retry rerun restart compensate"},
+		{title: "Repair (forward-only functions accept only retry and resolve)", common: "retry resolve rerun restart compensate"},
 		{title: "Change a running execution", common: "retry-now reset-callbacks upgrade set-variables skip jump decide"},
 		{title: "Export or delete", common: "record export delete"},
 	},

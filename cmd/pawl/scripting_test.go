@@ -185,6 +185,7 @@ var besideTheTour = map[string]string{
 	"build wake": "TestServerlessMistakesNameTheNextCommand",
 	"server":     "prints its log alone", "sandbox": "prints what its command does", "execution watch": "is a stream",
 	"execution stream": "TestStreamPrintsChunks", "execution cancel": "TestCommandsForFunctions", "execution record": "TestRecordingsAndRerunsWithAResult",
+	"execution resolve":    "TestRetryListsTheCallsThatResolveDecides",
 	"execution request":    "TestCommandsForRequestsAndCallbacks",
 	"execution compensate": "TestCommandsAndRoutesForSagas", "definition triggers": "TestTriggersCanBeListedAndReset",
 	"dev": "startDev", "demo": "TestDemoLosesNothingWhileLeadersAreKilled", "doctor": "TestDoctorSaysWhatToMend",

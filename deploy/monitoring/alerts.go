@@ -280,7 +280,7 @@ var workAlerts = []alert{{
 	summary: "More than 10% of the executions of {{ $labels.definition }} fail.",
 	meaning: "At least 5 executions of this definition, and more than 10% of those that finished, failed or timed out in 10 minutes.",
 	check:   "Find the failed executions with `pawl execution list` or in the console. `pawl execution why ID` shows the failed task and its reason.",
-	fix:     "Fix the worker or its dependency, or roll back the definition. Then [retry the executions](errors.md).",
+	fix:     "Fix the worker or its dependency, or roll back the definition. Then [retry the executions](errors.md). A failed forward-only function needs [a new execution](stuck.md#start-again).",
 }, {
 	name: "PawlLeasesExpiring", wait: "30m",
 	query:   "sum by (job) (rate(pawl_leases_expired_total[5m])) > 0",
@@ -299,10 +299,11 @@ var workAlerts = []alert{{
 	name: "PawlFunctionsStalled", wait: "15m",
 	query:   "max by (job, definition) (pawl_functions_stalled) > 0",
 	summary: "Executions of function {{ $labels.definition }} are stalled.",
-	meaning: "A call is parked, or the code has a bug or does not fit the recorded calls. By default, the executions wait indefinitely, and nothing is compensated.",
-	check:   "`pawl execution list --stalled` lists the executions with their reasons. `pawl execution why ID` shows the stack trace.",
-	fix: "Deploy a fix or roll back, and run `pawl execution retry-now --query 'stalled = true'`. " +
-		"Resolve [parked calls](stalls.md#parked-calls) with `pawl task parked`. " +
+	meaning: "A step keeps failing or is parked, or the code has a bug or does not fit the recorded calls. By default, the executions wait indefinitely, and nothing is compensated.",
+	check:   "`pawl execution list --stalled` lists the executions with their reasons. `pawl execution why ID` shows the stack trace and the commands that apply.",
+	fix: "Deploy a fix or roll back. For a [forward-only function](stuck.md), run `pawl execution retry --query 'def = NAME AND stalled = true'`, " +
+		"and use `pawl execution resolve` for the calls that it skips. " +
+		"For a classic function, run `pawl execution retry-now --query 'stalled = true'`, and resolve [parked calls](stalls.md#parked-calls) with `pawl task parked`. " +
 		"To [undo the work](stalls.md#ending-a-stall) instead, run `pawl execution cancel --force ID`.",
 }, {
 	name:    "PawlCompensationFailed",
@@ -311,7 +312,8 @@ var workAlerts = []alert{{
 	meaning: "The effect of a step, such as a payment, was not undone. The alert resolves after an hour even if nobody has acted.",
 	check:   "Run `pawl execution list 'failedCompensations > 0'`. The output of each execution lists the [failures](compensation.md#failed-compensations) under `pawl.failed_compensations`.",
 	fix: "Fix the cause, and list the compensations with `pawl execution compensate ID --dry-run`. " +
-		"Repeat each with `--run NUMBER`, which keeps its idempotency key, or remove it with `--dismiss NUMBER`.",
+		"Repeat each with `--run NUMBER`, which keeps its idempotency key, or remove it with `--dismiss NUMBER`. " +
+		"A forward-only function [parks a failing compensation](stuck.md#failing-compensations) instead, which raises PawlFunctionsStalled.",
 }}
 
 var securityAlerts = []alert{{

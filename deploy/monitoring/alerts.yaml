@@ -334,7 +334,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          description: A call is parked, or the code has a bug or does not fit the recorded calls. By default, the executions wait indefinitely, and nothing is compensated.
+          description: A step keeps failing or is parked, or the code has a bug or does not fit the recorded calls. By default, the executions wait indefinitely, and nothing is compensated.
           runbook_url: https://github.com/pawlhq/pawl/blob/main/docs/alerts.md#pawlfunctionsstalled
           summary: Executions of function {{ $labels.definition }} are stalled.
       - alert: PawlCompensationFailed

@@ -29,10 +29,13 @@ func (r *Report) executions(ctx context.Context, n *node) {
 		{"parkedCalls > 0", "parked calls", "pawl task parked list"},
 		{failedCompensationsQuery, "failed compensations in the last 7 days", "pawl execution list 'failedCompensations > 0'"},
 	} {
-		definitions, more, err := definitionsMatching(ctx, n, check.query)
+		matches, more, err := executionsMatching(ctx, n, check.query)
 		switch {
-		case len(definitions) > 0:
-			r.add(Warning, "", check.problem+": "+describeMatches(definitions, more), check.fix)
+		case len(matches) > 0:
+			if !slices.ContainsFunc(matches, func(e *apiv1.Execution) bool { return !e.ForwardOnly }) {
+				check.fix = "run `pawl execution list '" + check.query + "'`, and then `pawl execution why ID`: docs/stuck.md"
+			}
+			r.add(Warning, "", check.problem+": "+describeMatches(matches, more), check.fix)
 		case err == nil, connect.CodeOf(err) == connect.CodeInvalidArgument: // an older version lacks the field
 		default:
 			r.addUnchecked(n, "executions", err, "fix this error, and run `pawl doctor` again")
@@ -41,8 +44,8 @@ func (r *Report) executions(ctx context.Context, n *node) {
 	}
 }
 
-// definitionsMatching returns the definition of each execution that a query selects, and whether there may be more.
-func definitionsMatching(ctx context.Context, n *node, query string) (definitions []string, more bool, err error) {
+// executionsMatching returns the executions that a query selects, and whether there may be more.
+func executionsMatching(ctx context.Context, n *node, query string) (matches []*apiv1.Execution, more bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	client := apistub.NewExecutionServiceClient(n.client, url(n.addr))
@@ -50,19 +53,21 @@ func definitionsMatching(ctx context.Context, n *node, query string) (definition
 	for range maxSearchPages {
 		res, err := client.List(ctx, req)
 		if err != nil {
-			return definitions, true, err
+			return matches, true, err
 		}
-		for _, e := range res.Executions {
-			definitions = append(definitions, e.Definition)
-		}
-		if req.Cursor = res.Next; res.Next == "" || len(definitions) >= maxCounted {
+		matches = append(matches, res.Executions...)
+		if req.Cursor = res.Next; res.Next == "" || len(matches) >= maxCounted {
 			break
 		}
 	}
-	return definitions, req.Cursor != "", nil
+	return matches, req.Cursor != "", nil
 }
 
-func describeMatches(definitions []string, more bool) string {
+func describeMatches(matches []*apiv1.Execution, more bool) string {
+	var definitions []string
+	for _, e := range matches {
+		definitions = append(definitions, e.Definition)
+	}
 	total := count(len(definitions), "execution")
 	if more {
 		total = "at least " + total

@@ -48,7 +48,7 @@ func (c *functionCheck) settings(ctx context.Context, highest *apiv1.Definition,
 			return err
 		}
 		source := []byte(res.GetDefinition().GetSource())
-		if names := def.SettingDifferences(source, []byte(highest.Source)); len(names) > 0 && def.IsFunction(source) {
+		if names := def.VersionDifferences(source, []byte(highest.Source)); len(names) > 0 && def.IsFunction(source) {
 			c.report.add(Warning, "", fmt.Sprintf("function %s: versions %d and %d differ in %s", highest.Name, version, highest.Version, strings.Join(names, ", ")),
 				"edit the version that has the wrong value, or delete the unused version: docs/functions.md#settings")
 			break

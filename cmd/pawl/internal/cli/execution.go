@@ -10,6 +10,9 @@ import (
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
+// WhyRemainingEffects is the kind of the wait reason that lists the effects of an unsuccessful forward-only execution.
+const WhyRemainingEffects = "remaining_effects"
+
 // IsExecutionID reports whether text has the form of a complete execution id or task id.
 func IsExecutionID(text string) bool {
 	_, err := fsm.ParseID(text)
@@ -25,6 +28,12 @@ func ExecutionOfTask(task string) string {
 // HasFailed reports whether an execution has failed or timed out.
 func HasFailed(e *apiv1.Execution) bool {
 	return e.GetStatus() == apiv1.Execution_FAILED || e.GetStatus() == apiv1.Execution_TIMED_OUT
+}
+
+// IsForwardOnlyBackoff reports whether a reason is the retry delay of a forward-only execution. A call that is not
+// stalled yet has no remedy, so only the command in the text identifies it.
+func IsForwardOnlyBackoff(r *apiv1.WaitReason) bool {
+	return r.Kind == fsm.WhyBackoff && strings.Contains(r.Text, "`pawl execution retry "+ExecutionOfTask(r.TaskId)+"`")
 }
 
 // EarlierRoundCompensations returns the server's count. A 0.4.0 leader sends none, but lists them in the output.

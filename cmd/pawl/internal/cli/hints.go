@@ -131,9 +131,9 @@ func (h *Hints) ofAnswer(answer any) {
 		if a.GetFailedCompensations() > 0 && a.GetStatus() >= apiv1.Execution_COMPLETED {
 			h.Add("execution compensate --dry-run", a.Id)
 		}
-		if (a.GetCompensated() || NounOf(h.Cmd) == "entity") && HasFailed(a) { // a retry would be refused
+		if (a.GetCompensated() || a.GetForwardOnly() || NounOf(h.Cmd) == "entity") && HasFailed(a) { // a retry would be refused
 			h.Add("execution get --tasks", a.Id)
-			h.Add("execution why", a.Id) // It names the safest repair.
+			h.Add("execution why", a.Id) // It names the safest repair, or the remaining effects.
 			return
 		}
 		if a.GetSupersededBy() != "" {
@@ -204,7 +204,15 @@ func (h *Hints) ofWaiting(res *apiv1.ExplainExecutionResponse) {
 	asked, _ := fsm.ParseID(h.Cmd.Flags().Arg(0)) // the cluster has accepted the id
 	id := asked.Exec.String()
 	for _, r := range res.Reasons {
+		if r.Remedy.GetRetry() || IsForwardOnlyBackoff(r) {
+			h.Add("execution retry", ExecutionOfTask(r.TaskId))
+		} else if r.Remedy != nil { // Only the operator can choose the action.
+			h.Add("execution resolve --help")
+		}
+	}
+	for _, r := range res.Reasons {
 		switch {
+		case r.Remedy != nil, IsForwardOnlyBackoff(r), r.Kind == WhyRemainingEffects:
 		case r.Policy != "":
 			h.Add("policy keys", r.Policy)
 		case r.Ref == def.FunctionRef && (r.Kind == fsm.WhyNoWorker || r.Kind == fsm.WhyBehind):
@@ -342,6 +350,8 @@ func NextAfterError(cmd *cobra.Command, err error, p Problem) []string {
 		h.Add("definition list")
 	case p.Exit == ExitNotFound:
 		h.list()
+	case p.Code == "conflict" && PathOf(cmd) == "execution resolve":
+		h.Add("execution why", cmd.Flags().Arg(0))
 	case p.ExecutionID != "":
 		h.Add("execution get", p.ExecutionID)
 	case p.Code == "malformed" && Placeholder(cmd, 0) == "ID" && cmd.Flags().NArg() == 1 && !IsExecutionID(cmd.Flags().Arg(0)):

@@ -22,19 +22,40 @@ func TypeOffers(ctx context.Context, c *pawl.Client, _ *cli.CompletionRequest) [
 // ExecutionOffers returns the ids of the newest executions to which the command applies.
 func ExecutionOffers(ctx context.Context, c *pawl.Client, q *cli.CompletionRequest) (out []string) {
 	var terms []string
+	var executions []*apiv1.Execution
+	list := func(terms ...string) []*apiv1.Execution {
+		res, _ := c.Executions().List(ctx, &apiv1.ListExecutionsRequest{Query: q.Query("workflowId", terms...), Limit: cli.MaxOffers})
+		return res.GetExecutions()
+	}
 	switch q.Cmd.Name() {
 	case "resume":
 		terms = []string{"status = PAUSED"}
 	case "retry":
 		terms = []string{"status IN (FAILED, TIMED_OUT, TERMINATED)"}
+		executions = list("stalled = true")
 	case "pause", "cancel", "terminate", "signal", "message", "skip", "jump", "upgrade", "set-variables", "update":
 		terms = []string{"status IN (RUNNING, PAUSED)"}
 	}
-	res, _ := c.Executions().List(ctx, &apiv1.ListExecutionsRequest{Query: q.Query("workflowId", terms...), Limit: cli.MaxOffers})
-	for _, e := range res.GetExecutions() {
-		out = append(out, e.Id+"\t"+cli.OneLine(e.Definition+" "+e.Status.String()+" "+e.Key))
+	for _, e := range append(executions, list(terms...)...) {
+		if rulesAllow(q.Cmd.Name(), e) {
+			out = append(out, e.Id+"\t"+cli.OneLine(e.Definition+" "+e.Status.String()+" "+e.Key))
+		}
 	}
 	return out
+}
+
+// rulesAllow reports whether an operation applies to an execution, depending on whether it is forward-only.
+func rulesAllow(operation string, e *apiv1.Execution) bool {
+	switch operation {
+	case "retry":
+		open := e.Status < apiv1.Execution_COMPLETED
+		return e.ForwardOnly == open
+	case "resolve":
+		return e.ForwardOnly
+	case "restart", "rerun", "compensate":
+		return !e.ForwardOnly
+	}
+	return true
 }
 
 // KeyOffers returns the idempotency keys of the newest executions.

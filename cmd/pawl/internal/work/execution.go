@@ -23,7 +23,7 @@ func NewExecution(g *cli.Globals) *cobra.Command {
 	return cli.NewGroup("execution", "Start, inspect and manage workflow executions",
 		"  pawl execution start order --input '{\"id\":1}' --wait\n  pawl execution retry --query 'status = FAILED'", []string{"workflow", "wf", "run"},
 		append(guardOperations(g, newVerbs(g)), newExecutionStart(g), newExecutionGet(g), newExecutionHistory(g), newExecutionList(g), newExecutionWhy(g), newExecutionWatch(g),
-			newExecutionTrace(g), newExecutionSignal(g), newExecutionRequest(g), newExecutionMessage(g), newExecutionExport(g), newExecutionStream(g), newExecutionRecord(g))...)
+			newExecutionTrace(g), newExecutionSignal(g), newExecutionRequest(g), newExecutionMessage(g), newExecutionExport(g), newExecutionStream(g), newExecutionRecord(g), newExecutionResolve(g))...)
 }
 
 func newExecutionGet(g *cli.Globals) *cobra.Command {

@@ -157,6 +157,9 @@ func (v verb) steerOne(ctx context.Context, g *cli.Globals, cmd *cobra.Command, 
 		return s.explainUnconfirmed(err)
 	}
 	s.printPlansAndWarnings(g, cmd, asBulkResult(id, res))
+	if retried, ok := res.(*apiv1.RetryExecutionResponse); ok && !g.JSON() {
+		printSkippedCalls(cmd, retried.Skipped)
+	}
 	if s.task != "" && s.Input != "" && s.taskInput == "" {
 		fmt.Fprintln(cmd.ErrOrStderr(), "warning: --input replaces the execution's input, but a step of a JSON workflow keeps its recorded input "+
 			"for the first attempt of a rerun from it, and only its retries read the new input; use --task-input to change all attempts")
@@ -172,8 +175,11 @@ func (v verb) steerOne(ctx context.Context, g *cli.Globals, cmd *cobra.Command, 
 
 // result returns the text for an execution whose operation has succeeded.
 func (v verb) result(res proto.Message) string {
-	if w, ok := res.(interface{ GetWarning() string }); ok && w.GetWarning() != "" && v.kind == apiv1.BulkExecutionsRequest_CANCEL {
+	switch r := asBulkResult("", res); {
+	case v.kind == apiv1.BulkExecutionsRequest_CANCEL && strings.Contains(r.Warning, " is already terminated"):
 		return "already terminated"
+	case hasSkippedCalls(r):
+		return v.done + ", except for the skipped calls"
 	}
 	return v.done
 }
@@ -211,6 +217,9 @@ func (v verb) steerMany(ctx context.Context, g *cli.Globals, cmd *cobra.Command,
 	}
 	res, failed := v.send(ctx, c, ids, s)
 	s.printPlansAndWarnings(g, cmd, res.Results...)
+	if !g.JSON() {
+		printSkippedCalls(cmd, skippedCallsOf(ctx, c, res.Results))
+	}
 	outcome := "were not " + v.participle()
 	switch {
 	case failed != nil && (len(res.Results) == 0 || s.DryRun):

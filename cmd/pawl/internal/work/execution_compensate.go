@@ -164,6 +164,8 @@ func (o compensateOptions) preview(ctx context.Context, c *pawl.Client, id strin
 	switch e := res.GetExecution(); {
 	case err != nil:
 		return nil, err
+	case e.ForwardOnly:
+		return nil, cli.Refusalf(string(fsm.Conflict), "cannot compensate execution %s: it is forward-only; see `pawl execution why %[1]s`", e.Id)
 	case e.Status < apiv1.Execution_COMPLETED && !e.Compensating && e.FailedCompensations > 0:
 		return nil, cli.Refusalf(string(fsm.Conflict), "cannot compensate execution %s: it is still %s; %s", e.Id, e.Status, fsm.OpenExecutionAdvice(e.Id))
 	case e.Status < apiv1.Execution_COMPLETED:

@@ -176,7 +176,10 @@ func newExecutionWhy(g *cli.Globals) *cobra.Command {
 		Use: "why ID [REF]", Short: "Explain why an execution or task is waiting",
 		Long: `Explain why an execution and each of its open tasks are waiting. To explain one
 task, pass its id, or its reference name after the execution. The tasks of a
-sub-workflow follow the task that started it, marked with >.`,
+sub-workflow follow the task that started it, marked with >.
+
+The stalls of forward-only functions come first, each with its error, its stack
+trace, its next attempt and the commands that apply.`,
 		Example: "  pawl execution why 3f-05c2-a71\n  pawl execution why 3f-05c2-a71 charge", Args: cli.WantArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.ExplainExecutionRequest{Id: args[0]}
@@ -191,22 +194,25 @@ sub-workflow follow the task that started it, marked with >.`,
 				if g.Answer = res; g.JSON() {
 					return cli.PrintJSON(cmd, res)
 				}
-				if err := printWhy(ctx, cmd, c, res); err != nil {
-					return err
-				}
-				if len(res.Reasons) == 1 && res.Reasons[0].Kind == fsm.WhyEnded && res.Reasons[0].Ref == "" {
-					printOutcome(ctx, cmd, c, req.Id)
-				}
-				return nil
+				return printWhy(ctx, cmd, c, req.Id, res)
 			})
 		},
 	}
 }
 
-func printWhy(ctx context.Context, cmd *cobra.Command, c *pawl.Client, res *apiv1.ExplainExecutionResponse) error {
+func printWhy(ctx context.Context, cmd *cobra.Command, c *pawl.Client, id string, res *apiv1.ExplainExecutionResponse) error {
+	const indent = 2
 	out := cmd.OutOrStdout()
-	stacks := stallStacks{}
-	for _, r := range res.Reasons {
+	stacks, remedies := stallStacks{}, remedyFormatter{cmd, cli.TerminalWidth(out)}
+	stalls, others := remedies.stalls(ctx, c, res.Reasons)
+	if len(others) > 0 {
+		stalls = append(stalls, "") // for a blank line after the last stall
+	}
+	if _, err := fmt.Fprint(out, strings.Join(stalls, "\n")); err != nil {
+		return err
+	}
+	remedies.width -= indent
+	for _, r := range others {
 		heading := strings.Repeat("> ", int(r.Depth)) + cmp.Or(cli.OneLine(r.Ref), "execution") + ": " + r.Kind
 		if until := cli.TimeText(r.Until); until != "" {
 			heading += " until " + until
@@ -214,13 +220,19 @@ func printWhy(ctx context.Context, cmd *cobra.Command, c *pawl.Client, res *apiv
 		if r.Ref != "" && r.TaskId != "" {
 			heading += " (task " + r.TaskId + ")"
 		}
-		const indent = 2
 		text := cli.Wrap(cli.InLine(r.Text), indent, cli.TerminalWidth(out))
 		if first, stack, ok := strings.Cut(r.Text, "\n"); ok && r.Kind == fsm.WhyStalled {
 			text = cli.Wrap(cli.InLine(first), indent, cli.TerminalWidth(out)) + strings.ReplaceAll("\n"+stack, "\n", "\n    ")
+		} else if r.Remedy != nil {
+			text = cli.Indent(indent, strings.TrimSpace(remedies.advice(r.Text)))
+		} else if cli.IsForwardOnlyBackoff(r) {
+			text = cli.Indent(indent, strings.TrimSpace(remedies.backoff(r)))
 		}
 		if _, err := fmt.Fprintf(out, "%s\n%*s%s\n%s", heading, indent, "", text, stacks.next(ctx, c, r.Kind, r.TaskId)); err != nil {
 			return err
+		}
+		if r.Kind == fsm.WhyEnded && r.Ref == "" && r.Depth == 0 && (len(res.Reasons) == 1 || slices.ContainsFunc(others, listsRemainingEffects)) {
+			printOutcome(ctx, cmd, c, id)
 		}
 	}
 	if !res.More {
@@ -229,6 +241,8 @@ func printWhy(ctx context.Context, cmd *cobra.Command, c *pawl.Client, res *apiv
 	_, err := fmt.Fprintln(cmd.ErrOrStderr(), "more tasks are open; pass a reference name to explain one of them")
 	return err
 }
+
+func listsRemainingEffects(r *apiv1.WaitReason) bool { return r.Kind == cli.WhyRemainingEffects }
 
 // printOutcome prints why an execution has ended. It prints nothing if the execution cannot be read.
 func printOutcome(ctx context.Context, cmd *cobra.Command, c *pawl.Client, id string) {

@@ -141,9 +141,11 @@ func verbsOfEnded() []verb {
 				Build: s.Build, Confirm: s.digest, RequireConfirmation: s.RequireConfirmation, DryRun: s.DryRun})
 		},
 	}, {
-		name: "retry", short: "Retry the failed steps of finished executions",
-		long:    `Completed calls are kept. --call and --step also retry failures that a function has caught. For a running execution that waits for a retry, use "pawl execution retry-now".`,
-		example: "  pawl execution retry 3f-05c2-a71 --reason 'the bank is back'\n  pawl execution retry 3f-05c2-a71 --step pay --dry-run\n  pawl execution retry --query 'status = FAILED AND workflowType = order'",
+		name: "retry", short: "Retry the stuck or failed steps of executions",
+		long: "Completed calls are kept. A forward-only execution must be open: its stuck work and that of its children continues with the same " +
+			`idempotency keys, without a plan or a confirmation. Calls that need "pawl execution resolve" are skipped and listed. ` +
+			`Any other execution must be finished; while it runs, use "pawl execution retry-now". --call and --step also retry failures that a classic function has caught.`,
+		example: "  pawl execution retry 3f-05c2-a71 --reason 'the bank is back'\n  pawl execution retry 3f-05c2-a71 --step pay --dry-run\n  pawl execution retry --query 'stalledAt = ship'\n  pawl execution retry --query 'status = FAILED AND workflowType = order'",
 		done:    "retried", kind: apiv1.BulkExecutionsRequest_RETRY,
 		flags: func(f *pflag.FlagSet, s *steering) {
 			f.BoolVar(&s.ResumeSubworkflows, "resume-children", false, "resume failed sub-workflows instead of starting new ones")

@@ -45,7 +45,11 @@ func PrintExecution(g *cli.Globals, cmd *cobra.Command, e *apiv1.Execution, reas
 	if e.ParkedCalls > 0 {
 		status += ", " + cli.Count(int(e.ParkedCalls), "parked call")
 	}
-	fmt.Fprintf(out, "id          %s\n%-12s%s %d\nstatus      %s\n", e.Id, kind, e.Definition, e.Version, status)
+	definition := fmt.Sprintf("%s %d", e.Definition, e.Version)
+	if e.ForwardOnly {
+		definition += ", forward-only"
+	}
+	fmt.Fprintf(out, "id          %s\n%-12s%s\nstatus      %s\n", e.Id, kind, definition, status)
 	failed := ""
 	if cli.HasFailed(e) { // otherwise the failed attempts were retried or optional
 		failed = strings.Join(e.FailedRefs, ", ")
@@ -88,6 +92,8 @@ func FailureText(e *apiv1.Execution, failed *apiv1.Task) string {
 	switch {
 	case failed == nil || cause == "" || failed.Kind == def.FunctionType || failed.Kind == def.RequestType:
 		return cause
+	case e.ForwardOnly && strings.HasPrefix(cause, failed.Ref+" failed: "):
+		return "Step " + cause
 	case failed.Retry == 0, e.Function && failed.Unfenced && failed.Started == nil: // A parked attempt has not run, so it must not count.
 		return fmt.Sprintf("Step %s failed: %s", failed.Ref, cause)
 	}

@@ -102,6 +102,11 @@ func (v verb) confirmRepair(g *cli.Globals, cmd *cobra.Command, ids []string, s 
 	if err != nil {
 		return err
 	}
+	for _, r := range results {
+		if hasSkippedCalls(r) { // Skipping needs no confirmation, and the retry itself reports the calls.
+			r.Warning = ""
+		}
+	}
 	printRepairPreview(cmd, results)
 	return v.askToRepair(cmd, results, s)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/def"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/sdk"
 )
@@ -25,6 +26,9 @@ func listedReason(e *apiv1.Execution) string {
 		return RootCause(e.Reason)
 	}
 	first, _, _ := strings.Cut(e.StallReason, "\n") // "why" prints the stack trace
+	if e.ForwardOnly && e.StalledAt != def.FunctionRef {
+		return "stalled at " + e.StalledAt + ": " + first
+	}
 	if e.ParkedCalls > 0 {
 		return "stalled, " + cli.Count(int(e.ParkedCalls), "parked call") + ": " + first
 	}

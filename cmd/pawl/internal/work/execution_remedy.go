@@ -1,0 +1,205 @@
+package work
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
+	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/def"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/sdk"
+)
+
+// maxCountedSteps limits the steps whose stalled executions one explanation counts, because each costs a search.
+const maxCountedSteps = 5
+
+// finalCommand matches a command at the end of a sentence.
+var finalCommand = regexp.MustCompile(" `pawl ([^`]+)`\\.")
+
+// remedyFormatter formats the stalls and unknown outcomes of forward-only executions.
+type remedyFormatter struct {
+	cmd   *cobra.Command
+	width int // of the terminal, or 0
+}
+
+// stalls formats the stalls among the reasons, and returns the reasons that remain to be printed. A batch can have
+// hundreds of stalls at one step, so the later ones that a retry continues show only their error.
+func (f remedyFormatter) stalls(ctx context.Context, c *pawl.Client, reasons []*apiv1.WaitReason) (blocks []string, others []*apiv1.WaitReason) {
+	counted := map[string]bool{}
+	for _, r := range reasons {
+		if r.Remedy == nil || r.Kind != fsm.WhyStalled {
+			others = append(others, r)
+			continue
+		}
+		query := sameStallQuery(r.Remedy)
+		if r.Remedy.Retry && counted[query] {
+			summary, _, lastError := splitReason(r)
+			blocks = append(blocks, f.paragraph(summary)+fieldsText(executionField(r, r.Depth > 0), [2]string{"error", cli.CutLine(lastError, MaxCause)}))
+			continue
+		}
+		block := f.details(r)
+		if r.Remedy.Retry && len(counted) < maxCountedSteps {
+			counted[query] = true
+			block += f.sharedStall(ctx, c, r.Remedy)
+		}
+		blocks = append(blocks, block)
+	}
+	if len(blocks) > 0 || slices.ContainsFunc(others, cli.IsForwardOnlyBackoff) {
+		// The reason of a suspended function only lists its calls, which have their own reasons.
+		others = slices.DeleteFunc(others, func(r *apiv1.WaitReason) bool { return r.Kind == fsm.WhyCalls && r.Ref == def.FunctionRef })
+	}
+	return blocks, others
+}
+
+// details formats one stall with its error, its stack trace and its commands.
+func (f remedyFormatter) details(r *apiv1.WaitReason) string {
+	summary, advice, lastError := splitReason(r)
+	var reported reportedError
+	_ = json.Unmarshal([]byte(r.Remedy.Error), &reported) // A timeout has no error object.
+	failures := ""
+	if r.Count > 0 {
+		failures = fmt.Sprint(r.Count)
+	}
+	return f.paragraph(summary) + fieldsText(
+		executionField(r, r.Depth > 0),
+		[2]string{"failures", failures},
+		[2]string{"next attempt", cli.TimeText(r.Until)},
+		[2]string{"idempotency key", r.Remedy.IdempotencyKey},
+		[2]string{"error", lastError},
+	) + reported.stackText() + "\n" + f.advice(advice)
+}
+
+// backoff formats the retry delay of a call that is not stalled yet.
+func (f remedyFormatter) backoff(r *apiv1.WaitReason) string {
+	delay, _, _ := strings.Cut(r.Text, " `pawl ")
+	_, _, lastError := splitReason(r)
+	return f.paragraph("Last error: "+lastError) + f.paragraph(delay+" To end the delay, run:") + f.command("execution retry "+cli.ExecutionOfTask(r.TaskId))
+}
+
+// advice formats a text from the server. A command that ends a sentence gets its own line, so that it can be copied.
+func (f remedyFormatter) advice(text string) (out string) {
+	start := 0
+	for _, m := range finalCommand.FindAllStringSubmatchIndex(text, -1) {
+		out += f.paragraph(text[start:m[0]]+":") + f.command(text[m[2]:m[3]])
+		start = m[1]
+	}
+	return out + f.paragraph(text[start:])
+}
+
+// sharedStall counts the executions that are stalled at the same step, and names the command that retries them all.
+// It returns "" if there are no others, or if the search fails.
+func (f remedyFormatter) sharedStall(ctx context.Context, c *pawl.Client, m *apiv1.Remedy) string {
+	res, err := c.Executions().List(ctx, &apiv1.ListExecutionsRequest{Query: sameStallQuery(m), Limit: 1, Tally: true})
+	if err != nil {
+		return ""
+	}
+	var total int64
+	for _, n := range res.Statuses {
+		total += n
+	}
+	if total < 2 {
+		return ""
+	}
+	place, count := fmt.Sprintf("at %q", m.Name), fmt.Sprint(total)
+	if m.Name == def.FunctionRef {
+		place = "in the function's own code"
+	}
+	if res.StatusesPartial {
+		count = "At least " + count
+	}
+	return f.paragraph(fmt.Sprintf("%s executions of %s are stalled %s. To retry them all, run:", count, m.Definition, place)) +
+		f.command("execution retry --query "+cli.ShellWord(sameStallQuery(m)))
+}
+
+func (f remedyFormatter) paragraph(text string) string {
+	if cli.IsBlank(text) {
+		return ""
+	}
+	return cli.Wrap(cli.InLine(text), 0, f.width) + "\n"
+}
+
+// command returns an indented command line for the cluster that the user has selected.
+func (f remedyFormatter) command(line string) string {
+	h := &cli.Hints{Cmd: f.cmd}
+	h.Add(line)
+	return "  " + h.Lines[0] + "\n"
+}
+
+// splitReason divides the text of a stall into its first sentence, the advice and the worker's error.
+func splitReason(r *apiv1.WaitReason) (summary, advice, lastError string) {
+	text, lastError, _ := strings.Cut(r.Text, " Last error: ")
+	summary, advice, _ = strings.Cut(text, ". ")
+	return strings.TrimSuffix(summary, ".") + ".", advice, explainLeaseExpiry(RootCause(lastError))
+}
+
+func executionField(r *apiv1.WaitReason, show bool) [2]string {
+	if !show {
+		return [2]string{}
+	}
+	// A retry also skips the calls of classic children, which have no remedy.
+	return [2]string{"execution", strings.TrimSpace(cli.ExecutionOfTask(r.TaskId) + " " + r.Remedy.GetDefinition())}
+}
+
+// fieldsText returns an indented line for each name and value. It omits empty values.
+func fieldsText(fields ...[2]string) (text string) {
+	const column = len("  idempotency key  ")
+	for _, field := range fields {
+		if field[1] != "" {
+			text += fmt.Sprintf("%-*s%s\n", column, "  "+field[0], cli.Indent(column, field[1]))
+		}
+	}
+	return text
+}
+
+// sameStallQuery selects the executions of the same function that are stalled at the same step. Its values have
+// double quotes, which stay readable inside the shell's single quotes.
+func sameStallQuery(m *apiv1.Remedy) string {
+	escape := strings.NewReplacer(`\`, `\\`, `"`, `\"`, `*`, `\*`).Replace
+	return `def = "` + escape(m.Definition) + `" AND stalledAt = "` + escape(m.Name) + `"`
+}
+
+// hasSkippedCalls reports whether a result belongs to a forward-only retry that has skipped calls. Bulk reports them only
+// in its warning.
+func hasSkippedCalls(r *apiv1.BulkResult) bool {
+	return strings.HasPrefix(r.Warning, "the retry skips ")
+}
+
+// printSkippedCalls lists the calls that a retry skips, with the commands that resolve them, on standard error.
+func printSkippedCalls(cmd *cobra.Command, skipped []*apiv1.WaitReason) {
+	out := cmd.ErrOrStderr()
+	f := remedyFormatter{cmd, cli.TerminalWidth(out)}
+	for _, r := range skipped {
+		_, advice, lastError := splitReason(r)
+		heading := fmt.Sprintf("The call %q needs a decision.", r.Ref)
+		fmt.Fprint(out, "\n", f.paragraph(heading), fieldsText(executionField(r, true), [2]string{"error", lastError}), f.advice(advice))
+	}
+	if len(skipped) > 0 {
+		fmt.Fprintln(out)
+	}
+}
+
+// skippedCallsOf returns the calls that a bulk retry has skipped in its first executions. It reads them with dry runs,
+// and ignores errors, because the warnings have already named the executions.
+func skippedCallsOf(ctx context.Context, c *pawl.Client, results []*apiv1.BulkResult) (skipped []*apiv1.WaitReason) {
+	requests, seen := 0, map[string]bool{}
+	for _, r := range results {
+		if !hasSkippedCalls(r) || requests == maxShownExecutions {
+			continue
+		}
+		requests++
+		res, _ := c.Executions().Retry(ctx, &apiv1.RetryExecutionRequest{ExecutionId: r.ExecutionId, DryRun: true})
+		for _, call := range res.GetSkipped() {
+			if !seen[call.TaskId] { // A parent also reports the calls of its children.
+				seen[call.TaskId], skipped = true, append(skipped, call)
+			}
+		}
+	}
+	return skipped
+}
