@@ -81,7 +81,11 @@ func (r *functionRun) drive(ctx context.Context) {
 	if hook, t := r.lane.worker.settings.BeginMethod, r.job.task; hook != nil && t.EntityState != "" {
 		hook(t.ExecutionId, t.Definition)
 	}
-	r.loadStart, r.history.entityState, r.history.rules = time.Now(), r.job.task.EntityState, r.job.task.Rules
+	r.loadStart, r.history.entityState = time.Now(), r.job.task.EntityState
+	// In a round without records, classic code still selects among the classic rules.
+	if rules := r.job.task.Rules; rules == rules06 || r.job.handler.function.forwardOnly() {
+		r.history.rules = rules
+	}
 	if r.job.task.Replay {
 		r.read(0, 0)
 	} else {
