@@ -43,6 +43,9 @@ export function members(json: string): [string, string][] {
 export const objectOf = (entries: [string, string][]): string =>
   `{${entries.map(([name, text]) => `${JSON.stringify(name)}:${text}`).join(',')}}`
 
+/** Wraps a JSON value that is not an object in the member "result", as the SDKs do. */
+export const wrapped = (json: string): string => (/^\s*(\{|$)/.test(json) ? json : objectOf([['result', json.trim()]]))
+
 export type Fields = Record<string, unknown>
 
 /** A number that keeps its JSON text, because a JavaScript number would change its digits. */

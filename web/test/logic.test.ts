@@ -9,6 +9,7 @@ import { cause, duration, shortId } from '../src/format'
 import { layout, overlaps } from '../src/graph/layout'
 import { flatten, stepsOf } from '../src/graph/steps'
 import { members, parse, pretty, stringify } from '../src/json'
+import { inputForm, problemsOf } from '../src/definition/parameters'
 import { answerForm } from '../src/pages/answer'
 import { complete, executionFields } from '../src/search/complete'
 import { localPath } from '../src/session/path'
@@ -147,6 +148,53 @@ test('an answer has the types of its schema', () => {
   const values = { a: '-.5', b: '009007199254740993', c: '1', d: '', e: '', f: '[1]' }
   expect(form.answer(values)).toBe('{"a":-0.5,"b":9007199254740993,"c":1,"d":false,"f":[1]}')
   expect(() => form.answer({ ...values, f: '[' })).toThrow('f: invalid JSON')
+})
+
+test('an input form omits empty optional fields, and keeps exact numbers', () => {
+  const text = { type: 'string' }
+  const form = inputForm({
+    $ref: '#/$defs/Node',
+    $defs: {
+      Node: {
+        type: 'object',
+        properties: {
+          id: { type: 'integer' },
+          note: { type: ['string', 'null'] },
+          gift: { type: 'boolean', default: true },
+          tags: { type: 'array', items: text },
+          next: { anyOf: [{ $ref: '#/$defs/Node' }, { type: 'null' }] },
+        },
+        required: ['id', 'note'],
+      },
+    },
+  })!
+  expect(form.parameters.filter(({ field }) => field.required).map(({ path }) => path)).toEqual([['id']])
+  expect(form.parameters.at(-1)!.field).toMatchObject({ label: 'next.next.next', kind: 'code' })
+  expect(form.encode({})).toBe('{"note":null}')
+  const json = '{"id":9007199254740993,"note":null,"gift":false,"tags":["a"],"next":{"id":2,"note":"x"}}'
+  expect(form.encode(form.decode(json)!)).toBe(json)
+  for (const other of ['{"id":"1","note":null}', '{"note":""}', '{"note":null,"x":1}', '[]', '{'])
+    expect(form.decode(other), other).toBeUndefined()
+  const problems =
+    'input: The input does not match schema tree version 1: next lacks id; tags[0] is number, allowed is string'
+  expect(form.parameters.flatMap((p) => problemsOf(p, problems).map((m) => `${p.field.label}: ${m}`))).toEqual([
+    'tags: tags[0] is number, allowed is string',
+    'next.id: A value is required.',
+  ])
+})
+
+test('an input form wraps a scalar, and is not offered for maps and unions', () => {
+  const wrapper = { type: 'object', properties: { result: { type: 'string' } }, required: ['result'] }
+  const { parameters, encode } = inputForm(wrapper)!
+  expect(parameters.map(({ field }) => field.label)).toEqual(['Value'])
+  expect(encode({ [parameters[0].id]: 'yes' })).toBe('{"result":"yes"}')
+  expect(inputForm({ type: 'object', additionalProperties: false })!.encode({})).toBe('{}')
+  for (const schema of [
+    {},
+    { type: 'object', additionalProperties: wrapper },
+    { oneOf: [wrapper, { type: 'object' }] },
+  ])
+    expect(inputForm(schema)).toBeUndefined()
 })
 
 test('JSON and YAML round trips change no value', () => {

@@ -104,7 +104,7 @@ function EntryView({ of: entry, chunks }: { of: Entry; chunks: Chunk[] }) {
         <div class="actions">
           <StatusIcon of={entry.task.status} />
           <TaskLink to={entry.task}>{entry.task.name}</TaskLink>
-          <small>{kindName(entry.task.kind)}</small>
+          <small>{kindName(entry.task.kind, true)}</small>
         </div>
       )
   }

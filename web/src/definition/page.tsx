@@ -15,6 +15,7 @@ import { deleteAction } from '../ui/registry'
 import { Badge, Notice } from '../ui/status'
 import { command } from '../ui/text'
 import { Difference } from './difference'
+import { schemaField } from './input'
 import { ToolBadge } from './list'
 
 export function DefinitionPage({ name }: { name: string }) {
@@ -25,6 +26,7 @@ export function DefinitionPage({ name }: { name: string }) {
   const { definition } = live.data ?? {}
   const { version = 0, source = '' } = definition ?? {}
   const isFunction = useMemo(() => stepsOf(source)[0]?.type === '$function', [source])
+  const description = useMemo(() => asText(fieldsOf(source).description), [source])
   const overview = isFunction && params.view !== 'definition'
   const remove = deleteAction(
     `${name} version ${version}`,
@@ -82,13 +84,14 @@ export function DefinitionPage({ name }: { name: string }) {
           tabs={{ Overview: here({ view: '' }), Definition: here({ view: 'definition' }) }}
         />
       )}
+      {overview && description && <p class="description muted">{description}</p>}
       {overview && <FunctionOverview name={name} versions={registered} />}
       {definition && !overview && (
         <>
           <div class="actions">
             {versions.length > 0 && choice('Version', 'version', String(version), versions)}
             {versions.length > 1 && choice('Compare with', 'compare', params.compare ?? '', ['', ...versions])}
-            <span class="muted">{asText(fieldsOf(source).description)}</span>
+            <span class="muted">{description}</span>
           </div>
           {params.compare ? (
             <Difference name={name} from={Number(params.compare)} to={definition} />
@@ -158,9 +161,9 @@ function start({ name, version, source }: Definition): Action {
     look: 'primary',
     operation: 'Execution.Start',
     target: () => name,
-    says: `Starts a new execution of version ${version}.`,
+    says: `${asText(fieldsOf(source).description)}\nStarts a new execution of version ${version}.`.trim(),
     fields: {
-      input: { label: 'Input', kind: 'code', initial: blankInput(source) },
+      input: schemaField(source) ?? { label: 'Input', kind: 'code', initial: blankInput(source) },
       key: { label: 'Idempotency key', hint: 'Optional. A second start with the same key is rejected.' },
       delay: {
         label: 'Delay in seconds',

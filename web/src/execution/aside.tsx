@@ -80,7 +80,11 @@ export function Family({ run: { execution = {}, tasks = [] } }: { run: Inspected
     <Card
       title="Related executions"
       actions={
-        starters.length > 0 && <a href={executionsWhere({ parentWorkflowId: execution.id })}>All sub-workflows</a>
+        starters.length > 0 && (
+          <a href={executionsWhere({ parentWorkflowId: execution.id })}>
+            All {execution.function ? 'children' : 'sub-workflows'}
+          </a>
+        )
       }
     >
       <ul>

@@ -87,6 +87,18 @@ function SafestRepair({ id }: { id?: string }) {
   return <>{withCode(/Repair[:,].*/s.exec(text)?.[0] ?? '')}</>
 }
 
+/** Shows the work that a finished forward-only execution has not undone. */
+export function RemainingEffects({ run: { reasons = [] } }: { run: Inspected }) {
+  const { text, names } = reasons.find(({ kind, depth }) => kind === 'remaining_effects' && !depth) ?? {}
+  if (!text) return null
+  return (
+    <Notice tone={names ? 'warn' : 'quiet'}>
+      {names && <strong>Remaining effects</strong>}
+      <p>{withCode(text)}</p>
+    </Notice>
+  )
+}
+
 /** Reports the outcome of the compensations, and the effects that an execution may have left behind. */
 export function CompensationOutcome({ run: { execution = {} } }: { run: Inspected }) {
   const { ended, compensated, failedCompensations, output, uncertainCalls = [] } = execution

@@ -48,7 +48,7 @@ function Chain({ of: [level, ...rest], open, nested }: { of: FailureLevel[]; ope
   const hasOwnReason = stepReason && !cause(stepReason).startsWith(reason) && !reason.startsWith(`${step.ref} `)
   const label = step && (
     <>
-      Step{' '}
+      {execution.function && step.childId ? 'Call' : 'Step'}{' '}
       <a href={nested ? taskHref(step.id) : here({ task: step.id })} data-replace={!nested || undefined}>
         {step.ref}
       </a>{' '}

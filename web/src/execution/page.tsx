@@ -15,7 +15,7 @@ import { command, Copy, Time } from '../ui/text'
 import { Family, Selection, Trace, UnreadMessages } from './aside'
 import { CallPages, readCalls } from './call-pages'
 import { callSteps } from './calls'
-import { CompensationOutcome, Compensations, hasCompensations } from './compensations'
+import { CompensationOutcome, Compensations, hasCompensations, RemainingEffects } from './compensations'
 import { EndReason } from './failure'
 import { FailureWorkflowLinks, Related } from './failure-workflow'
 import { History } from './history'
@@ -33,9 +33,18 @@ const firstChildren = 4
 
 const selectedPage = () => Math.max(0, parseInt(address.value.searchParams.get('page') ?? '') || 0)
 
+/** Returns the stalls that Inspect omits: those of deep descendants, and of the holders of a lock or a permit. */
+async function readIndirectStalls({ execution = {}, reasons = [], position }: Inspected) {
+  if (!execution.forwardOnly || execution.ended) return []
+  const explained = await call('Execution.Explain', { id: execution.id, read: { atLeast: position } })
+  const shown = new Set(reasons.map(({ taskId }) => taskId))
+  return explained.reasons?.filter(({ kind, taskId }) => kind === 'stalled' && !shown.has(taskId)) ?? []
+}
+
 /** Reads an execution, the selected page of its calls, its first children, and the children that the user expanded. */
 async function read(executionId: string, opened: Set<string>) {
   const run = await call('Execution.Inspect', { executionId })
+  run.reasons?.push(...(await readIndirectStalls(run)))
   const page = selectedPage()
   const calls = await readCalls(run, page)
   const listed: Inspected = calls ? { ...run, tasks: calls, folds: [] } : run
@@ -286,9 +295,15 @@ function Summary({ run }: { run: Inspected }) {
         </Notice>
       )}
       {ended && reason && !supersededBy && <EndReason run={run} />}
-      <ParkedCalls run={run} />
-      <CompensationOutcome run={run} />
-      <UncertainCalls execution={execution} />
+      {execution.forwardOnly ? (
+        <RemainingEffects run={run} />
+      ) : (
+        <>
+          <ParkedCalls run={run} />
+          <CompensationOutcome run={run} />
+        </>
+      )}
+      <UncertainCalls run={run} />
       {execution.changedArguments && (
         <Notice tone="warn">
           The code now makes these calls with other arguments, and received their recorded results:{' '}
@@ -296,16 +311,14 @@ function Summary({ run }: { run: Inspected }) {
         </Notice>
       )}
       <FailureWorkflowLinks execution={execution} />
-      {!ended && (
-        <Why
-          execution={execution}
-          reasons={run.reasons?.filter(({ kind, depth, names }) =>
-            kind === 'stalled'
-              ? depth || !names // ParkedCalls shows the execution's own parked calls
-              : kind !== 'failure_workflow' || execution.failedExecutionId,
-          )}
-        />
-      )}
+      <Why
+        execution={execution}
+        reasons={run.reasons?.filter(({ kind, depth, names, remedy }) =>
+          kind === 'stalled'
+            ? remedy || depth || !names // ParkedCalls shows the execution's own parked calls
+            : kind !== 'failure_workflow' || execution.failedExecutionId,
+        )}
+      />
     </>
   )
 }

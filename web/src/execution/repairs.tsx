@@ -23,10 +23,14 @@ interface RepairOptions {
   requestId?: string
 }
 
-/** Returns the dry run and the real run of a repair. note adds content above the plan. */
+/**
+ * Returns the dry run and the real run of a repair. note adds content above the plan. hidePlan omits a plan
+ * that has no risks.
+ */
 function repair<T extends BulkResult>(
   send: (values: Values, options: RepairOptions) => Promise<T>,
   note?: (response: T, values: Values) => ComponentChildren,
+  hidePlan = false,
 ): Pick<Action, 'plan' | 'run'> {
   return {
     async plan(values): Promise<Planned> {
@@ -35,7 +39,7 @@ function repair<T extends BulkResult>(
       const view = (
         <>
           {note?.(response, values)}
-          {plan && <Plan of={[plan]} />}
+          {plan && (!hidePlan || plan.needsConfirmation || plan.warnings) && <Plan of={[plan]} />}
           {confirmRepeat(warning)}
           {(plan?.needsConfirmation || plan?.warnings) && !warning && (
             <label class="confirm">
@@ -217,12 +221,14 @@ export function upgrade(execution: Execution, subject: string): Action {
           {build && `The execution moves to ${build}. `}
           {(!build || version !== current) && (
             <>
-              From version {current} to {version}; {plural(skipped.length, 'step')} would be skipped
+              From version {current} to {version}
+              {!execution.forwardOnly && `; ${plural(skipped.length, 'step')} would be skipped`}
               {skipped.length > 0 && `: ${skipped.join(', ')}`}.
             </>
           )}
         </Notice>
       ),
+      execution.forwardOnly,
     ),
   }
 }

@@ -1,5 +1,5 @@
 // The row type of the waterfall, and the attempts, states and times of tasks.
-import type { Batch, Fold, InspectExecutionResponse, Task } from '../api/types'
+import type { Batch, Execution, Fold, InspectExecutionResponse, Task } from '../api/types'
 import { millis } from '../format'
 
 export type Inspected = InspectExecutionResponse
@@ -15,6 +15,8 @@ export interface Row {
   expandable: boolean
   expanded: boolean
   fold?: Fold
+  /** The execution that the task belongs to. */
+  execution?: Execution
   /** Set if the row stands for a batch or an item. attempts then has all its tasks. */
   group?: BatchGroup | ItemGroup
 }
@@ -91,7 +93,8 @@ export function took(attempts: Task[], now: number): number {
 }
 
 /** Returns the status to show for a task. */
-export const shownStatus = (task: Task): string | undefined => (task.parked ? 'PARKED' : task.status)
+export const shownStatus = (task: Task, execution?: Execution): string | undefined =>
+  task.parked ? (execution?.forwardOnly ? 'STALLED' : 'PARKED') : task.status
 
 /** The attempts at each step, in the order in which the steps began. */
 export function attemptsOf(tasks: Task[] = []): Task[][] {

@@ -1,7 +1,7 @@
 import { href } from '../address'
 import { call } from '../api/call'
 import { once, useLive } from '../api/live'
-import type { Fold, Task } from '../api/types'
+import type { Execution, Fold, Task } from '../api/types'
 import { count, duration, millis } from '../format'
 import { kindName } from '../graph/kinds'
 import { asText, fieldsOf } from '../json'
@@ -36,6 +36,8 @@ async function requestOf({ kind, status, executionId, serial, retriedOf, ref }: 
 export function TaskDetail({ id, run, onAttempt }: { id: string; run: Inspected; onAttempt: (id: string) => void }) {
   const attempts = attemptsOf(run.tasks).find((chain) => chain.some((task) => task.id === id)) ?? []
   const listed = attempts.find((task) => task.id === id)
+  // The remedy of an unknown outcome identifies its call by the first attempt.
+  const unknownOutcomes = run.reasons?.filter(({ remedy }) => remedy?.call === (attempts[0]?.id ?? id))
   const live = useLive(() => readTask(id), [id, listed?.status], listed && !isOpen(listed) ? 10_000 : 1000)
   return (
     <div class="stack">
@@ -43,8 +45,8 @@ export function TaskDetail({ id, run, onAttempt }: { id: string; run: Inspected;
         <div class="actions">
           {attempts.map((task, i) => (
             <button aria-pressed={task.id === id} onClick={() => onAttempt(task.id!)}>
-              <StatusIcon of={shownStatus(task)} />
-              Attempt {(attempts[0].retry ?? 0) + i + 1}
+              <StatusIcon of={shownStatus(task, run.execution)} />
+              Attempt {1 + (run.execution?.forwardOnly ? (task.retry ?? 0) : (attempts[0].retry ?? 0) + i)}
             </button>
           ))}
         </div>
@@ -52,17 +54,19 @@ export function TaskDetail({ id, run, onAttempt }: { id: string; run: Inspected;
       <Loaded live={live}>
         {({ task, lines, reasons }) => (
           <>
-            {task.reason && <TaskError task={task} run={run} />}
+            {task.reason && !reasons?.some(({ remedy, taskId }) => remedy && taskId === id) && (
+              <TaskError task={task} run={run} />
+            )}
             {task.changedArguments && (
               <Notice tone="warn">
                 A replay made this call with other arguments. The input below is the recorded one.
               </Notice>
             )}
-            <Why reasons={reasons} />
+            <Why reasons={isOpen(task) ? reasons : unknownOutcomes} execution={{ id: task.executionId }} compact />
             <TaskFacts
               task={task}
               now={millis(run.now)}
-              isCall={run.execution?.function}
+              execution={run.execution}
               fold={listed && run.folds?.find(({ serial }) => serial === task.serial)}
             />
             <div class="actions">
@@ -99,15 +103,16 @@ export function TaskDetail({ id, run, onAttempt }: { id: string; run: Inspected;
   )
 }
 
-function TaskFacts({ task, now, fold, isCall }: { task: Task; now: number; fold?: Fold; isCall?: boolean }) {
+function TaskFacts({ task, now, fold, execution }: { task: Task; now: number; fold?: Fold; execution?: Execution }) {
+  const isCall = execution?.function
   const [made, begun, end] = timesOf(task, now)
   const ready = readyAt(task, now)
   const request = useLive(() => requestOf(task), [task.id, task.ended], once).data
   return (
     <Facts
       of={{
-        Status: <Status of={shownStatus(task)} />,
-        Type: kindName(task.kind) + (task.compensation ? ' (compensation)' : ''),
+        Status: <Status of={shownStatus(task, execution)} />,
+        Type: kindName(task.kind, isCall) + (task.compensation ? ' (compensation)' : ''),
         Queue: task.queue && <a href={href(['queues', task.queue])}>{task.queue}</a>,
         Settings: ['$step', '$function'].includes(task.kind ?? '') && (
           <a href={href(['task-types', task.name])}>Retries and timeouts</a>
@@ -124,7 +129,7 @@ function TaskFacts({ task, now, fold, isCall }: { task: Task; now: number; fold?
         Receiver: task.kind === '$send' && task.status === 'COMPLETED' && (
           <ExecutionLink id={asText(fieldsOf(task.output).workflowId)} />
         ),
-        'Sub-workflow': task.childId && <ExecutionLink id={task.childId} />,
+        [isCall ? 'Child' : 'Sub-workflow']: task.childId && <ExecutionLink id={task.childId} />,
         [isCall ? 'Calls with this name' : 'Nested tasks']:
           fold &&
           Object.entries(fold.counts ?? {}).map(([status, n]) => (

@@ -20,7 +20,8 @@ export function rowsOf(root: Inspected, children: Map<string, Inspected>, expans
       const expanded = expansion.toggled.get(id) !== false && (!!child || within.has(attempts))
       const inBatch = task.branch?.some(({ item }) => item)
       const fold = inBatch ? undefined : root.folds?.find(({ serial }) => serial === task.serial)
-      const row = { id, attempts, task, depth, expanded, expandable: !!task.childId || within.has(attempts), fold }
+      const expandable = !!task.childId || within.has(attempts)
+      const row = { id, attempts, task, depth, expanded, expandable, fold, execution: root.execution }
       if (!expanded) return [row]
       return [row, ...(child ? rowsOf(child, children, expansion, depth + 1) : below(attempts, depth + 1))]
     })

@@ -1,8 +1,9 @@
 // Lists the calls whose effects Pawl cannot verify.
-import type { Execution, UncertainCallKind, UncertainCallOutcome } from '../api/types'
+import type { UncertainCallKind, UncertainCallOutcome } from '../api/types'
 import { count, plural, sum } from '../format'
 import { taskHref } from '../search/links'
 import { Notice } from '../ui/status'
+import type { Inspected } from './rows'
 
 const shownCalls = 5
 
@@ -24,10 +25,15 @@ const outcomes: Partial<Record<UncertainCallOutcome, string>> = {
   POSSIBLY_UNDONE: ' A registered compensation may have undone it.',
 }
 
-export function UncertainCalls({ execution }: { execution: Execution }) {
-  const { uncertainCalls = [], unknownOutcomes, assumedRetries, differentInputs } = execution
+export function UncertainCalls({ run: { execution = {}, reasons = [] } }: { run: Inspected }) {
+  const { unknownOutcomes, assumedRetries, differentInputs } = execution
+  // Unknown outcomes that can be resolved have their own banner.
+  const resolvable = reasons.some(
+    ({ kind, remedy }) => kind === 'unknown_outcome' && remedy?.executionId === execution.id,
+  )
+  const uncertainCalls = execution.uncertainCalls?.filter(({ kind }) => !resolvable || kind !== 'UNKNOWN_OUTCOME') ?? []
   const total = sum([
-    unknownOutcomes,
+    resolvable ? 0 : unknownOutcomes,
     assumedRetries,
     differentInputs,
     execution.remainingEffects,

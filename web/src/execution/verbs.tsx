@@ -4,8 +4,9 @@ import { waitingTask } from '../api/access'
 import { call, requireFeature } from '../api/call'
 import type { BulkExecutionsRequest, Execution, Task, TaskStatus, WaitReason } from '../api/types'
 import { shortId } from '../format'
+import { retryStalled } from '../forward/retry'
 import { title } from '../graph/kinds'
-import { asObject, fieldsOf } from '../json'
+import { asObject, fieldsOf, wrapped } from '../json'
 import { executionOf } from '../search/links'
 import { type Action, payloadField, reasonField } from '../ui/action'
 import type { Field } from '../ui/form'
@@ -14,6 +15,7 @@ import { command } from '../ui/text'
 import { compensate } from './compensate'
 import { confirmRepeat } from './failure-workflow'
 import { parkedActions } from './parked'
+import { withCode } from './plan'
 import { rerun, rerunWithResult, retryCall, retryOrRestart, upgrade } from './repairs'
 import { hasEffect, hasFailed, type Inspected, isOpen } from './rows'
 
@@ -24,20 +26,27 @@ export const plainVerbs = {
   Retry: 'Failed and canceled steps get another attempt. Completed steps do not run again.',
   Restart:
     'The execution runs again from its first step, with the same ID and input. Its existing tasks are discarded.',
-  Terminate: 'The execution and its sub-workflows stop now. Open tasks are canceled. Completed work is not undone.',
+  Terminate: 'The execution and its children stop now. Open tasks are canceled. Completed work is not undone.',
   Delete: 'The execution is permanently deleted, with its tasks and its trace.',
 }
 
 export type PlainVerb = keyof typeof plainVerbs
 
+export const cancelEffect =
+  'The execution stops waiting, and its queued steps are canceled. Running steps can finish. Its compensations then run, and it ends as terminated.'
+
+const valueField: Field = { ...payloadField, hint: 'Any JSON value, such as "yes" or {"approved": true}.' }
+
 const outputField: Field = { label: 'Output', kind: 'code', initial: '{}' }
 
 /** Throws the error that the operation would return, and asks for confirmation if it would return a warning. */
-async function dryRun(id: string, request: BulkExecutionsRequest) {
+async function dryRun(id: string, request: BulkExecutionsRequest, showWarning = confirmRepeat) {
   const { results } = await call('Execution.Bulk', { ...request, executionIds: [id], dryRun: true })
   if (results?.[0].error) throw new Error(results[0].error.message)
-  return confirmRepeat(results?.[0].warning)
+  return showWarning(results?.[0].warning)
 }
+
+const warningNotice = (warning?: string) => warning && <Notice tone="warn">{withCode(warning)}</Notice>
 
 /** compensates is true if a step of the execution's JSON definition has a compensation. */
 export function executionActions(
@@ -72,13 +81,10 @@ export function executionActions(
     const wait = tasks.find(takesSignal)
     const awaited = tasks.find((task) => isOpen(task) && task.kind === '$signal')
     const callbacks = tasks.filter((task) => isOpen(task) && task.kind === '$callback')
-    const delayed = reasons.filter(
-      ({ kind, taskId, until }) => taskId && (kind === 'backoff' || (kind === 'stalled' && until)),
-    )
     const undoes = execution.function || compensates || execution.compensating
     return [
       ...begin,
-      ...(delayed.length ? [retryNow(delayed, subject)] : []),
+      ...retryActions(execution, reasons, subject),
       ...(callbacks.length === 1 ? [completeCallback(callbacks[0])] : []),
       ...(execution.function
         ? [signalFunction(id, awaited?.name)]
@@ -101,10 +107,13 @@ export function executionActions(
     subject,
     look: 'danger',
     operation: 'Execution.Delete',
-    says: plainVerbs.Delete,
+    says:
+      plainVerbs.Delete +
+      (execution.forwardOnly && execution.key ? ' A new start with its key would repeat its effects.' : ''),
     command: () => command('execution delete', [id]),
     run: (_, requestId) => call('Execution.Delete', { executionId: id, requestId }).then(() => go('/executions')),
   }
+  if (execution.forwardOnly) return [remove]
   return [
     ...(execution.failedCompensations ? [compensate(execution, subject)] : []),
     ...(status === 'COMPLETED' || execution.compensated || execution.entity || wasRead(execution)
@@ -136,6 +145,8 @@ function named(what: string, tasks: Task[]): string {
 
 export function taskActions(execution: Execution, task: Task): Action[] {
   if (execution.requestFunction) return []
+  // The server lists the operations on the other calls of a forward-only execution in WaitReason.remedy.
+  if (execution.forwardOnly && !(isOpen(task) && (task.kind === '$signal' || task.kind === '$callback'))) return []
   if (task.parked) return parkedActions(task)
   if (execution.function) {
     if (isOpen(task) && task.kind === '$callback') return [completeCallback(task)]
@@ -203,15 +214,22 @@ function signalFunction(executionId: string, awaited = ''): Action {
     says: 'The function receives the signal by its name. If it is not waiting for that name yet, the signal is kept.',
     fields: {
       ref: { label: 'Name', initial: awaited, required: true },
-      output: payloadField,
+      output: valueField,
       key: { label: 'Deduplication key', hint: 'Optional. The function ignores later signals with this name and key.' },
       reason: reasonField,
     },
     command: ({ ref, output, key, reason }) =>
-      command('execution signal', [executionId], { ref, payload: output, 'dedup-key': key, reason }),
+      command('execution signal', [executionId], { ref, payload: wrapped(output), 'dedup-key': key, reason }),
     async run({ ref, output, key, reason }, requestId) {
       if (key) await requireFeature('interaction', 'Deduplication key')
-      const request = { executionId, ref, output, key, reason: reason || 'from the console', requestId }
+      const request = {
+        executionId,
+        ref,
+        output: wrapped(output),
+        key,
+        reason: reason || 'from the console',
+        requestId,
+      }
       if ((await call('Execution.Signal', request)).duplicate)
         return {
           view: (
@@ -230,10 +248,17 @@ function completeCallback({ executionId, ref }: Task): Action {
     subject: `(${ref})`,
     operation: 'Execution.Signal',
     says: 'The function receives this payload instead of a POST to the callback URL. If the payload does not fit its type, the callback stays open.',
-    fields: { output: payloadField, reason: reasonField },
-    command: ({ output, reason }) => command('execution signal', [executionId], { ref, payload: output, reason }),
+    fields: { output: valueField, reason: reasonField },
+    command: ({ output, reason }) =>
+      command('execution signal', [executionId], { ref, payload: wrapped(output), reason }),
     run: ({ output, reason }, requestId) =>
-      call('Execution.Signal', { executionId, ref, output, reason: reason || 'from the console', requestId }),
+      call('Execution.Signal', {
+        executionId,
+        ref,
+        output: wrapped(output),
+        reason: reason || 'from the console',
+        requestId,
+      }),
   }
 }
 
@@ -256,6 +281,20 @@ const cancelRequest = (execution: Execution, subject: string): Action => ({
   says: 'An unread request is removed from the inbox. If the function has read it, the function still processes it, and the reply is discarded.',
 })
 
+/** Returns the action that continues the waiting attempts of an open execution, if it has any. */
+function retryActions({ id, definition, forwardOnly }: Execution, reasons: WaitReason[], subject: string): Action[] {
+  const delayed = reasons.filter(
+    ({ kind, taskId, until }) => taskId && (kind === 'backoff' || (kind === 'stalled' && until)),
+  )
+  if (!forwardOnly) return delayed.length ? [retryNow(delayed, subject)] : []
+  // Without a child, the stall of another execution belongs to the holder of a lock, which has its own button.
+  const hasChild = reasons.some(({ kind }) => kind === 'child')
+  const applies = reasons.some(
+    ({ kind, remedy }) => kind === 'backoff' || (remedy?.retry && (hasChild || remedy.executionId === id)),
+  )
+  return applies ? [retryStalled({ executionId: id, definition })] : []
+}
+
 /** The delayed attempts may belong to sub-workflows, so each of their executions gets its own request. */
 function retryNow(delayed: WaitReason[], subject: string): Action {
   const ids = [...new Set(delayed.map(({ taskId }) => executionOf(taskId!)))]
@@ -276,7 +315,10 @@ function retryNow(delayed: WaitReason[], subject: string): Action {
   }
 }
 
-function cancelActions({ id: executionId = '', canceling, stalled }: Execution, subject: string): Action[] {
+function cancelActions(execution: Execution, subject: string): Action[] {
+  const { id: executionId = '', canceling, forwardOnly } = execution
+  // A forward-only function whose step is stalled can still handle the request.
+  const stalled = forwardOnly ? execution.stalledAt === '$function' : execution.stalled
   const cancel = (label: string, says: string, force = false): Action => ({
     label,
     subject,
@@ -284,7 +326,7 @@ function cancelActions({ id: executionId = '', canceling, stalled }: Execution, 
     operation: 'Execution.Cancel',
     says,
     fields: { reason: reasonField },
-    preview: () => dryRun(executionId, { verb: 'CANCEL' }),
+    preview: () => dryRun(executionId, { verb: 'CANCEL' }, forwardOnly ? warningNotice : confirmRepeat),
     command: ({ reason }) => command('execution cancel', [executionId], { force, reason }),
     run: ({ reason }, requestId) => call('Execution.Cancel', { executionId, force, reason, requestId }),
   })
@@ -293,10 +335,7 @@ function cancelActions({ id: executionId = '', canceling, stalled }: Execution, 
         'Cancel again',
         'The function has not ended since the last request. Its calls are interrupted again, unless they are running or shielded.',
       )
-    : cancel(
-        'Cancel',
-        'The execution stops waiting, and its queued steps are canceled. Running steps can finish. Its compensations then run, and it ends as terminated.',
-      )
+    : cancel('Cancel', cancelEffect)
   const forced = cancel(
     'Force cancel',
     'The function can make no further calls, not even to clean up. Running steps can finish. The server then runs the registered compensations, and the execution ends as terminated.',

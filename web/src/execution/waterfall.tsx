@@ -162,7 +162,9 @@ function Label({ row, onToggle }: { row: Row; onToggle: (row: Row) => void }) {
           <Icon name={row.expanded ? 'down' : 'right'} />
         </button>
       )}
-      <StatusIcon of={group?.status ?? (task.kind === '$compensation' ? 'REGISTERED' : shownStatus(task))} />
+      <StatusIcon
+        of={group?.status ?? (task.kind === '$compensation' ? 'REGISTERED' : shownStatus(task, row.execution))}
+      />
       {!group ? (
         <TaskLabel row={row} />
       ) : 'item' in group ? (
@@ -174,25 +176,27 @@ function Label({ row, onToggle }: { row: Row; onToggle: (row: Row) => void }) {
   )
 }
 
-function TaskLabel({ row: { task, attempts, fold } }: { row: Row }) {
+function TaskLabel({ row: { task, attempts, fold, execution } }: { row: Row }) {
+  // The later attempts of a forward-only call reuse one task.
+  const total = execution?.forwardOnly ? (task.retry ?? 0) + 1 : attempts.length
   // The reference name of a JSON step's compensation already says that it is one.
   const kind =
     task.compensation && !compensatedStep(task)
       ? 'Compensation'
       : task.parked
-        ? 'Parked'
+        ? statusWords(shownStatus(task, execution))
         : task.suspended
           ? 'Suspended'
           : task.kind === '$compensation'
             ? 'Registered'
-            : !['SIMPLE', '$step'].includes(task.kind ?? '') && kindName(task.kind)
+            : !['SIMPLE', '$step'].includes(task.kind ?? '') && kindName(task.kind, execution?.function)
   return (
     <>
       <a href={here({ task: task.id, step: '' })} title={task.ref} data-replace>
         {title(task)}
       </a>
       {kind && !fold && <small class="kind">{kind}</small>}
-      {attempts.length > 1 && !task.parked && <small title="Attempts">×{attempts.length}</small>}
+      {attempts.length > 1 && !task.parked && <small title="Attempts">×{total}</small>}
       {fold && (
         <small title={`${count(fold.hidden)} tasks are not listed`}>
           {count(sum(Object.values(fold.counts ?? {})))}{' '}

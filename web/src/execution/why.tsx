@@ -1,6 +1,7 @@
 import { href } from '../address'
 import type { Execution, WaitReason } from '../api/types'
 import { cause } from '../format'
+import { PageScript } from '../scripts'
 import { taskHref } from '../search/links'
 import { Notice } from '../ui/status'
 import { Time } from '../ui/text'
@@ -23,7 +24,31 @@ const troubles = new Set([
   'hold',
 ])
 
-export function Why({ reasons = [], execution = {} }: { reasons?: WaitReason[]; execution?: Execution }) {
+interface WhyProps {
+  reasons?: WaitReason[]
+  execution?: Execution
+  compact?: boolean
+}
+
+/** Shows the stalls and unknown outcomes that have a remedy, followed by the other reasons for a wait. */
+export function Why({ reasons = [], execution, compact }: WhyProps) {
+  const remedies = reasons.filter(({ remedy }) => remedy)
+  // A stall already implies that the function waits for a call or a child.
+  const isStalled = remedies.some(({ kind }) => kind === 'stalled')
+  const others = reasons.filter(({ remedy, kind }) => !remedy && !(isStalled && (kind === 'calls' || kind === 'child')))
+  return (
+    <>
+      {remedies.length > 0 && (
+        <PageScript>
+          {(s) => <s.Remedies reasons={remedies} compact={compact} executionId={execution?.id} />}
+        </PageScript>
+      )}
+      {!execution?.ended && <WaitReasons reasons={others} execution={execution} />}
+    </>
+  )
+}
+
+function WaitReasons({ reasons = [], execution = {} }: WhyProps) {
   if (!reasons.length) return null
   const troubled = (reason: WaitReason) => Number(troubles.has(reason.kind ?? ''))
   // Several tasks can be stalled, but the execution has the error of only one. Both reasons may be truncated.

@@ -121,7 +121,7 @@ function StepName({ of: { name, kind } }: { of: StepStatistics }) {
     )
   return (
     <>
-      {name} <small>{kindName(kind)}</small>
+      {name} <small>{kindName(kind, true)}</small>
     </>
   )
 }

@@ -31,8 +31,17 @@ const kindNames: Partial<Record<string, string>> = {
   $cancellation: 'Cancellation request',
 }
 
+/** The names that the SDKs use for the calls of a function. */
+const callNames: Partial<Record<string, string>> = {
+  SUB_WORKFLOW: 'Child',
+  START_WORKFLOW: 'Detached start',
+  SET_VARIABLE: 'State',
+  WAIT: 'Sleep',
+}
+
 /** The name of a step type for display, such as "Worker task" or "HTTP poll". */
-export const kindName = (type = ''): string =>
+export const kindName = (type = '', isCall = false): string =>
+  (isCall ? callNames[type] : undefined) ??
   kindNames[type] ??
   words(type.replace('$', '')).replace(/\b(http|grpc|json|llm|mcp|jdbc|jwt|api|pdf)\b/gi, (acronym) =>
     acronym.toUpperCase(),

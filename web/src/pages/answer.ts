@@ -42,7 +42,7 @@ const maxReferences = 50
  * Rewrites a schema so that it has a single type or an enum where possible. It follows local references, merges
  * allOf, and replaces an alternative of null with the keyword nullable.
  */
-function simplify(schema: Fields, root: Fields, budget = { references: maxReferences }): Fields {
+export function simplify(schema: Fields, root: Fields, budget = { references: maxReferences }): Fields {
   const { $ref, allOf, anyOf, oneOf, ...own } = schema
   const inner = (value: unknown) => simplify(asObject(value), root, budget)
   const parts = asList(allOf).map(inner)
@@ -78,7 +78,8 @@ function resolve(reference: string, root: Fields): unknown {
   }, root)
 }
 
-function question(name: string, property: Fields, required: boolean): Question {
+/** Returns the field for a property whose schema has been simplified. */
+export function question(name: string, property: Fields, required: boolean): Question {
   const field: Field = {
     label: asText(property.title) || name,
     hint: asText(property.description),

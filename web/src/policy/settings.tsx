@@ -84,7 +84,9 @@ export function Settings({ name, source }: { name: string; source: string }) {
           </div>
         ))}
         {typeof fields.retryCount !== 'number' && !isFunctionType(name) && (
-          <p class="muted">Without a retryCount, a compensation is retried for about a day.</p>
+          <p class="muted">
+            Without a retryCount, a compensation or a step of a forward-only function is retried for about a day.
+          </p>
         )}
         <div>
           <strong>For all tasks</strong>

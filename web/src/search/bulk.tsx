@@ -3,55 +3,43 @@
 import { useLayoutEffect, useState } from 'preact/hooks'
 import { call } from '../api/call'
 import { once, useLive } from '../api/live'
-import type { BulkExecutionsRequest, BulkResult, ListExecutionsRequest } from '../api/types'
+import type { BulkExecutionsRequest, BulkResult, Execution, ListExecutionsRequest } from '../api/types'
 import { buildField } from '../deployment/field'
-import { otherWarning, Plan } from '../execution/plan'
-import { type PlainVerb, plainVerbs } from '../execution/verbs'
+import { otherWarning, Plan, withCode } from '../execution/plan'
+import { cancelEffect, plainVerbs } from '../execution/verbs'
 import { count, plural } from '../format'
+import { retryEffect } from '../forward/retry'
 import { Button, reasonField, useAttempt } from '../ui/action'
-import { openDialog } from '../ui/dialog'
 import { Form, useFields } from '../ui/form'
 import { Loaded } from '../ui/page'
 import { Failure, Notice } from '../ui/status'
 import { command, Copy, ExecutionLink } from '../ui/text'
+import type { BulkVerb, Targets } from './bulk-buttons'
 
 /** What one call takes. */
 const batch = 1000
 /** So many pages of a list are acted on at a time; the command line takes any number. */
 const mostPages = 10
+/** The limit for retrying the executions that share a stall. It is higher, because that retry repeats no effect. */
+const maxStalledPages = 100
 const shownLinks = 8
 
-/** Executions by their ids, or all that a list has. */
-export type Targets = string[] | ListExecutionsRequest
-
-export function BulkButtons({ targets, onDone }: { targets: Targets; onDone: () => void }) {
-  return (
-    <>
-      {(Object.keys(plainVerbs) as PlainVerb[]).map((verb) => (
-        <Button
-          operation={`Execution.${verb}`}
-          onClick={() => openDialog(`${verb} executions`, <Bulk verb={verb} targets={targets} onDone={onDone} />)}
-        >
-          {verb}
-        </Button>
-      ))}
-    </>
-  )
-}
-
-async function gather(targets: Targets): Promise<{ ids: string[]; more?: boolean; query?: string }> {
-  if (Array.isArray(targets)) return { ids: targets }
-  const ids: string[] = []
+async function gather(
+  targets: Targets,
+  maxPages: number,
+): Promise<{ found: Execution[]; more?: boolean; query?: string }> {
+  if (Array.isArray(targets)) return { found: targets }
+  const found: Execution[] = []
   let cursor: string | undefined = ''
   let mode: string | undefined
-  for (let page = 0; cursor !== undefined && page < mostPages; page++) {
+  for (let page = 0; cursor !== undefined && page < maxPages; page++) {
     const request: ListExecutionsRequest = { ...targets, cursor, limit: batch }
     const { executions = [], next, searchMode } = await call('Execution.List', request)
-    ids.push(...executions.map(({ id }) => id!))
+    found.push(...executions.map(({ id, forwardOnly }) => ({ id, forwardOnly })))
     cursor = next
     mode = searchMode
   }
-  return { ids, more: !!cursor, query: commandQuery(targets, mode) }
+  return { found, more: !!cursor, query: commandQuery(targets, mode) }
 }
 
 /**
@@ -82,46 +70,61 @@ async function apply(targets: BulkResult[], request: BulkExecutionsRequest) {
 const idsOf = (results: BulkResult[]): string[] => results.map(({ executionId }) => executionId!)
 const plansOf = (results: BulkResult[]) => results.flatMap(({ plan }) => plan ?? [])
 const needsConfirmation = ({ plan }: BulkResult): boolean => !!plan?.needsConfirmation
-const isRisky = (result: BulkResult): boolean => needsConfirmation(result) || !!result.warning
 
 interface BulkProps {
-  verb: PlainVerb
+  verb: BulkVerb
   targets: Targets
+  /** Skips the classic executions among the targets. A retry would run one again if it had failed meanwhile. */
+  forwardOnly?: boolean
   initialBuild?: string
-  onDone: () => void
+  onDone?: () => void
 }
 
-function Bulk({ verb: label, targets, initialBuild, onDone }: BulkProps) {
-  const verb = label.toUpperCase() as Uppercase<PlainVerb>
+const classicError = { message: 'The execution is not forward-only. Open it to retry it.' }
+
+async function dryRun({ targets, forwardOnly }: BulkProps, request: BulkExecutionsRequest) {
+  const { found, more, query } = await gather(targets, forwardOnly ? maxStalledPages : mostPages)
+  const forwardIds = new Set(found.filter((e) => e.forwardOnly).map(({ id }) => id))
+  const all = found.map(({ id }): BulkResult => ({ executionId: id }))
+  const isIncluded = ({ executionId }: BulkResult) => !forwardOnly || forwardIds.has(executionId)
+  const { done, refused } = await apply(all.filter(isIncluded), { ...request, dryRun: true })
+  const excluded = all.filter((one) => !isIncluded(one)).map((one) => ({ ...one, error: classicError }))
+  const hasClassic = !forwardOnly && forwardIds.size < found.length
+  return { more, query, done, refused: [...refused, ...excluded], forwardIds, hasClassic }
+}
+
+function effectOf(verb: BulkVerb, hasClassic: boolean, hasForward: boolean): string {
+  if (verb === 'Cancel') return cancelEffect
+  if (verb !== 'Retry') return plainVerbs[verb]
+  if (hasClassic && hasForward) return `\nForward-only functions: ${retryEffect}\nOther executions: ${plainVerbs.Retry}`
+  return hasClassic ? plainVerbs.Retry : hasForward ? retryEffect : ''
+}
+
+export function Bulk(props: BulkProps) {
+  const { verb: label, initialBuild, onDone } = props
+  const verb = label.toUpperCase() as Uppercase<BulkVerb>
+  // This outlasts the dry run, so that the build field stays while a new choice is checked.
+  const [hasClassic, setHasClassic] = useState(!!initialBuild)
   const {
-    values: { build, reason },
+    values: { build = '', reason },
     inputs,
     requestId,
   } = useFields({
-    ...((label === 'Retry' || label === 'Restart') && {
-      build: { ...buildField({}, label === 'Restart'), initial: initialBuild },
-    }),
+    ...(hasClassic &&
+      (label === 'Retry' || label === 'Restart') && {
+        build: { ...buildField({}, label === 'Restart'), initial: initialBuild },
+      }),
     ...(label !== 'Delete' && { reason: reasonField }),
   })
-  const preview = useLive(
-    async () => {
-      const { ids, more, query } = await gather(targets)
-      return {
-        more,
-        query,
-        ...(await apply(
-          ids.map((executionId) => ({ executionId })),
-          { verb, build, dryRun: true },
-        )),
-      }
-    },
-    [build],
-    once,
-  )
+  const preview = useLive(() => dryRun(props, { verb, build }), [build], once)
+  useLayoutEffect(() => void (preview.data?.hasClassic && setHasClassic(true)), [preview.data])
   const outcome = useAttempt<Awaited<ReturnType<typeof apply>>>()
   const [includeRisky, setIncludeRisky] = useState(false)
   useLayoutEffect(() => setIncludeRisky(false), [build])
-  const { done: accepted = [], refused = [], more } = preview.data ?? {}
+  const { done: accepted = [], refused = [], more, forwardIds } = preview.data ?? {}
+  // These warnings need no confirmation, because the operation repeats no work.
+  const hasNote = (r: BulkResult) => !!r.warning && (label === 'Cancel' || !!forwardIds?.has(r.executionId))
+  const isRisky = (r: BulkResult) => needsConfirmation(r) || (!!r.warning && !hasNote(r))
   const risky = accepted.filter(isRisky)
   if (outcome.data) {
     const changed = outcome.data.refused.filter(({ error }) => error?.plan)
@@ -136,12 +139,20 @@ function Bulk({ verb: label, targets, initialBuild, onDone }: BulkProps) {
               Skipped {plural(risky.length, 'execution')} without confirmation: <Links to={risky} />
             </Notice>
           )}
-          <Refused results={outcome.data.refused.filter(({ error }) => !error?.plan)} />
+          <Notes verb={label} results={outcome.data.done.filter(hasNote)} />
+          <Refused
+            results={[
+              ...(forwardIds?.size ? refused : []),
+              ...outcome.data.refused.filter(({ error }) => !error?.plan),
+            ]}
+          />
           {changed.length > 0 && (
             <Notice tone="bad">Skipped {plural(changed.length, 'execution')} whose plan has changed.</Notice>
           )}
         </div>
-        {changed.length > 0 && <Bulk verb={label} targets={idsOf(changed)} initialBuild={build} onDone={onDone} />}
+        {changed.length > 0 && (
+          <Bulk verb={label} targets={idsOf(changed).map((id) => ({ id }))} initialBuild={build} onDone={onDone} />
+        )}
       </>
     )
   }
@@ -152,7 +163,7 @@ function Bulk({ verb: label, targets, initialBuild, onDone }: BulkProps) {
   const compensated = risky.filter(otherWarning).length
   return (
     <Form onSubmit={() => outcome.attempt(() => apply(chosen, request).finally(onDone))}>
-      <p>This applies to each execution. {plainVerbs[label]}</p>
+      <p class="description">This applies to each execution. {effectOf(label, hasClassic, !!forwardIds?.size)}</p>
       <Loaded live={preview}>
         {() => (
           <>
@@ -185,6 +196,7 @@ function Bulk({ verb: label, targets, initialBuild, onDone }: BulkProps) {
                 </label>
               </>
             )}
+            <Notes verb={label} results={accepted.filter(hasNote)} />
             <Refused results={refused} />
           </>
         )}
@@ -199,7 +211,7 @@ function Bulk({ verb: label, targets, initialBuild, onDone }: BulkProps) {
         />
         <Button
           operation={`Execution.${label}`}
-          look={label === 'Terminate' || label === 'Delete' ? 'primary danger' : 'primary'}
+          look={['Cancel', 'Terminate', 'Delete'].includes(label) ? 'primary danger' : 'primary'}
           disabled={outcome.busy || !chosen.length}
         >
           {label} {count(chosen.length)}
@@ -221,6 +233,20 @@ function Links({ to }: { to: BulkResult[] }) {
   )
 }
 
+/** Lists the executions for which the server returns a warning. For a retry, it means that calls are skipped. */
+function Notes({ verb, results }: { verb: BulkVerb; results: BulkResult[] }) {
+  if (!results.length) return null
+  const executions = plural(results.length, 'execution')
+  return (
+    <Notice tone="warn">
+      {verb === 'Retry'
+        ? `Calls that need your decision are skipped in ${executions}. Open each execution to resolve them:`
+        : withCode(`There is a warning for ${executions}. The first one is: ${results[0].warning}`)}
+      <Links to={results} />
+    </Notice>
+  )
+}
+
 function Refused({ results }: { results: BulkResult[] }) {
   if (!results.length) return null
   return (
@@ -230,10 +256,11 @@ function Refused({ results }: { results: BulkResult[] }) {
       <ul>
         {results.slice(0, 3).map(({ executionId, error }) => (
           <li>
-            <ExecutionLink id={executionId} /> {error?.message}
+            <ExecutionLink id={executionId} /> {withCode(error?.message ?? '')}
           </li>
         ))}
       </ul>
+      {results.length > 3 && <Copy named label="Copy rejected IDs" text={() => idsOf(results).join(' ')} />}
     </Notice>
   )
 }

@@ -33,6 +33,7 @@ export const executionFields = (definitions: string[]): Vocabulary => ({
   createdBy: [],
   event: [],
   stalled: ['true', 'false'],
+  stalledAt: [],
   failedCompensations: [],
   parkedCalls: [],
   unknownOutcomes: [],

@@ -2,14 +2,14 @@ import { useLayoutEffect, useState } from 'preact/hooks'
 import { href, useParams } from '../address'
 import { useCall, useLive } from '../api/live'
 import { isDenied } from '../api/request'
-import type { ExecutionStatus } from '../api/types'
+import type { Execution, ExecutionStatus } from '../api/types'
 import { cause, count, duration, millis, shortId, sum, words } from '../format'
 import { Card, Empty, Page, Tabs } from '../ui/page'
 import { Badge, Status, StatusIcon } from '../ui/status'
 import { Pager, Table } from '../ui/table'
 import { Time } from '../ui/text'
 import { SearchBox, useSelectors } from './box'
-import { BulkButtons } from './bulk'
+import { BulkButtons } from './bulk-buttons'
 import { ChildrenSwitch, countInterval, showsChildren, statusHref } from './children'
 import { executionFields, executionStatuses } from './complete'
 import { countByStatus, countsOf, type StatusCounts } from './counts'
@@ -39,12 +39,15 @@ export function ExecutionsPage() {
     [scope, withChildren],
     countInterval,
   )
-  const [selected, setSelected] = useState<string[] | 'all'>([])
+  const [selected, setSelected] = useState<Execution[] | 'all'>([])
   useLayoutEffect(() => setSelected([]), [search, query, text, status, withChildren])
   const noun = withChildren ? 'executions' : 'root executions'
   const all = selected === 'all'
-  const ids = all ? (live.data?.executions ?? []).map(({ id }) => id!) : selected
-  const toggle = (id: string) => setSelected(ids.includes(id) ? ids.filter((other) => other !== id) : [...ids, id])
+  const rows = live.data?.executions ?? []
+  const chosen = all ? rows : selected.map((old) => rows.find(({ id }) => id === old.id) ?? old)
+  const ids = chosen.map(({ id }) => id)
+  const toggle = (e: Execution) =>
+    setSelected(ids.includes(e.id) ? chosen.filter(({ id }) => id !== e.id) : [...chosen, e])
   return (
     <Page
       title="Executions"
@@ -81,7 +84,12 @@ export function ExecutionsPage() {
             {ids.length > 0 && (
               <div class="actions">
                 {!all && <span class="muted">{ids.length} selected</span>}
-                <BulkButtons targets={all ? filter : ids} onDone={() => setSelected([])} />
+                <BulkButtons
+                  targets={all ? filter : chosen}
+                  loaded={chosen}
+                  partial={all && !!(cursor || live.data.next)}
+                  onDone={() => setSelected([])}
+                />
               </div>
             )}
           </header>
@@ -101,12 +109,12 @@ export function ExecutionsPage() {
               columns={[
                 [
                   'Select',
-                  ({ id = '' }) => (
+                  (e) => (
                     <input
                       type="checkbox"
-                      aria-label={`Select ${shortId(id)}`}
-                      checked={ids.includes(id)}
-                      onChange={() => toggle(id)}
+                      aria-label={`Select ${shortId(e.id)}`}
+                      checked={ids.includes(e.id)}
+                      onChange={() => toggle(e)}
                     />
                   ),
                   'controls',

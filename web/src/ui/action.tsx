@@ -127,8 +127,8 @@ export function useAttempt<T>() {
 const submitLabel = ({ label }: Action): string => (label === 'Edit' ? 'Save' : label.replace(/^New /, 'Create '))
 
 function Confirmation({ action }: { action: Action }) {
-  const { values, inputs, requestId } = useFields(action.fields)
   const { data: outcome, busy, error, attempt } = useAttempt<Outcome | undefined>()
+  const { values, inputs, requestId } = useFields(action.fields, error)
   // A dry run that starts after the operation would be rejected, because the operation has changed the state.
   const [latest, previewed] = [useSettled(values), useRef(values)]
   if (!busy && !outcome) previewed.current = latest
@@ -167,7 +167,7 @@ function Confirmation({ action }: { action: Action }) {
     )
   return (
     <Form onSubmit={() => attempt(run)}>
-      <p>{action.says}</p>
+      <p class="description">{action.says}</p>
       {inputs}
       {planChanged && <Notice tone="bad">The plan has changed, so nothing was done. Review the new plan.</Notice>}
       {previews && <Loaded live={preview}>{({ view }) => view}</Loaded>}

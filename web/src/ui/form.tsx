@@ -40,7 +40,7 @@ export function Form({ onSubmit, children }: { onSubmit: () => void; children: C
 const noFields: Record<string, Field> = {}
 
 /** The values of some fields, their inputs, and a request id that stays while the values do. */
-export function useFields(fields = noFields) {
+export function useFields(fields = noFields, error?: Error) {
   const [entered, setEntered] = useState<Values>({})
   const values = useMemo(() => {
     const all: Values = {
@@ -61,6 +61,7 @@ export function useFields(fields = noFields) {
           key={name}
           field={field}
           value={values[name]}
+          error={error}
           onChange={(value) => setEntered((old) => ({ ...old, [name]: value }))}
         />
       )
@@ -71,6 +72,8 @@ export function useFields(fields = noFields) {
 export interface InputProps {
   field: Field
   value: string
+  /** The error of the form's last submission. */
+  error?: Error
   onChange: (value: string) => void
 }
 
@@ -80,12 +83,13 @@ function LoadedSelect({ field, ...input }: InputProps) {
   return options.length > 1 ? <Input {...input} field={{ ...field, options, labels }} /> : null
 }
 
-function Input({ field, value, onChange }: InputProps) {
+export function Input({ field, value, problem, onChange }: InputProps & { problem?: string }) {
   const { label, kind, options, hint, required } = field
   const common = {
     ...field.bounds,
     value,
     required,
+    'aria-invalid': !!problem || undefined,
     onInput: (event: Event) => onChange((event.target as HTMLInputElement).value),
   }
   function control() {
@@ -116,6 +120,7 @@ function Input({ field, value, onChange }: InputProps) {
     <label class={`field ${kind ?? ''}`}>
       <span>{label}</span>
       {control()}
+      {problem && <small class="invalid">{problem}</small>}
       {hint && <small>{hint}</small>}
     </label>
   )

@@ -13,6 +13,7 @@ const looks: Record<string, [Tone, IconName]> = {
   SCHEDULED: ['warn', 'queued'],
   PAUSED: ['warn', 'paused'],
   PARKED: ['warn', 'paused'],
+  STALLED: ['warn', 'warning'],
   COMPLETED: ['good', 'done'],
   EXECUTED: ['good', 'done'],
   COMPLETED_WITH_ERRORS: ['warn', 'warning'],
