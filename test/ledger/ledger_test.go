@@ -16,13 +16,14 @@ import (
 
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/seed"
+	"github.com/pawlhq/pawl/test/ledger/forward"
 )
 
 var (
 	serverBinary = flag.String("pawl", "", "the pawl binary")
 	languageList = flag.String("languages", "", "go, python, typescript or json, separated by spaces or commas; all by default")
 	seedList     = flag.String("seeds", "", "seeds, separated by spaces or commas; by default, PAWL_RUNS seeds from PAWL_SEED")
-	familyList   = flag.String("families", "", "general, builds, keys, backlog, method or fields, separated by spaces or commas; by default, general and a sample of the others")
+	familyList   = flag.String("families", "", "general, forward, builds, keys, backlog, method or fields, separated by spaces or commas; by default, general, forward and a sample of the others")
 	archiveList  = flag.String("archive", "go json", "the languages whose clusters archive every finished execution after a second")
 	maxShrunk    = flag.Int("shrink", 2, "the number of failures to shrink in each language")
 	idleTimeout  = flag.Duration("idle", testwait.Timeout, "the time after which a scenario without progress fails")
@@ -76,6 +77,14 @@ func TestLedger(t *testing.T) {
 	for _, language := range fields(cmp.Or(*languageList, "go python typescript json")) {
 		t.Run(language, func(t *testing.T) {
 			target := prepare(t, language, dir)
+			var background sync.WaitGroup
+			defer background.Wait()
+			if language != "json" && (*familyList == "" || slices.Contains(fields(*familyList), "forward")) {
+				background.Go(func() { t.Run("forward", func(t *testing.T) { runForward(t, target, seeds) }) })
+			}
+			if *familyList == "forward" {
+				return
+			}
 			runs := runAll(t, target, chooseScenarios(t, language, seeds), true)
 			checkCoverage(t, language, seeds, runs)
 			var failures []*run
@@ -92,6 +101,18 @@ func TestLedger(t *testing.T) {
 			}
 		})
 	}
+}
+
+// runForward runs the family forward, whose interpreters are next to the classic ones.
+func runForward(t *testing.T, classic target, seeds []uint64) {
+	var command []string
+	if classic.language == "go" {
+		command = []string{filepath.Join(t.TempDir(), "forward")}
+		execute(t, exec.Command("go", "build", "-ldflags=-s -w", "-o", command[0], "./programs/go/forward"))
+	} else {
+		command = []string{classic.command[0], strings.Replace(classic.command[1], "main", "forward", 1)}
+	}
+	forward.Run(t, forward.Config{Server: *serverBinary, Language: classic.language, Interpreter: command}, seeds)
 }
 
 func makeTarget() string {
@@ -129,6 +150,7 @@ func chooseScenarios(t *testing.T, language string, seeds []uint64) (scenarios [
 			switch {
 			case family == "general":
 				scenarios = append(scenarios, generate(s, language == "json"))
+			case family == "forward": // It has its own scenarios.
 			case family == "builds":
 				if language != "json" && (*familyList != "" || i < len(seeds)/buildSampleRatio && buildFault(s) == sampledBuildFault[language]) {
 					scenarios = append(scenarios, generateBuilds(s))
@@ -138,7 +160,7 @@ func chooseScenarios(t *testing.T, language string, seeds []uint64) (scenarios [
 					scenarios = append(scenarios, generateKeys(s))
 				}
 			case scriptFamilies[family].generate == nil:
-				t.Fatalf("the family is %q, want general, builds, keys, backlog, method or fields", family)
+				t.Fatalf("the family is %q, want general, forward, builds, keys, backlog, method or fields", family)
 			case language != "json" && (*familyList != "" || i < len(seeds)*scriptFamilies[family].sample/defaultSeeds):
 				scenarios = append(scenarios, generateScript(family, s))
 			}

@@ -127,7 +127,7 @@ var floors = withMachineLayers(map[string][]string{
 	"test/serverless":  {"internal/ports", "internal/testlog", "jepsen/fleet", "sdk", "proto/gen"},
 	"test/apps":        {"sdk"},
 	"test/platforms":   {"jepsen/fleet", "jepsen/orders"},
-	"test/ledger":      {"jepsen/fleet", "test/serverless", "sdk", "proto/gen"},
+	"test/ledger":      {"internal/testlog", "jepsen/fleet", "test/serverless", "sdk", "proto/gen"},
 	"test/release":     {"jepsen/fleet", "jepsen/judge", "jepsen/orders", "examples/order", "internal/ports", "internal/keyring", "meter", "sdk", "proto/gen"},
 	"test/compare":     {"jepsen/fleet", "fsm", "fsm/def", "sdk"},
 	"test/peers":       {"jepsen/fleet", "internal/ports", "sdk", "proto/gen"},
