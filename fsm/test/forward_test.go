@@ -301,6 +301,18 @@ func TestForwardHistoryIsFinal(t *testing.T) {
 	}
 }
 
+func TestForwardStepAcceptsNoReportFromAnOperator(t *testing.T) {
+	f := newDurableRun(t)
+	f.makes(localStep("pay"), callNamed(def.CallTask, "rest"))
+	pay, rest := f.pollShort("pay", command.LeaseRequest{Millis: 5000}), f.mustPoll("rest")
+	for _, c := range []command.UpdateTask{{Task: pay.Task}, {Task: pay.Task, Replace: true}, {Task: rest.Task}} {
+		c.Status = types.TaskStatusFailedTerminal
+		wantRejected(t, f.do(&c), command.Conflict, "pawl execution resolve")
+	}
+	f.must(&command.UpdateTask{Task: rest.Task, Replace: true, Status: types.TaskStatusFailedTerminal}) // a worker of Conductor
+	f.wantCalls("pay open", "rest failed 1")
+}
+
 func TestForwardRulesStayWithTheirExecution(t *testing.T) {
 	f := newDurableRun(t)
 	wantRejected(t, f.tryReport(command.AdvanceFunction{Rules: command.Rules04, Strict: true}), command.Conflict, "upgrade its SDK")

@@ -2,7 +2,6 @@ package function
 
 import (
 	"github.com/pawlhq/pawl/fsm/command"
-	"github.com/pawlhq/pawl/fsm/internal/dispatch"
 	"github.com/pawlhq/pawl/fsm/internal/flow"
 	"github.com/pawlhq/pawl/fsm/internal/state"
 	"github.com/pawlhq/pawl/fsm/types"
@@ -21,7 +20,7 @@ func registerCompensation(s *state.State, e *state.Execution, t *state.Task, c *
 			flow.DropCallCompensation(s, e, f)
 			s.Fragments.Mut(f).Call.Replaced = true
 		}
-		call.Key = dispatch.IdempotencyKey(s, declaring).String()
+		call.Key = flow.EffectKey(s, declaring)
 	}
 	matchOrphan(s, e, call)
 	flow.AddCallCompensation(s, e, t, call)

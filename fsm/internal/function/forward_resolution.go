@@ -221,6 +221,19 @@ func resolveOpenCall(s *state.State, r *state.Run, t *state.Task, action command
 	}
 }
 
+// refuseForwardUpdate rejects a report without a lease that would bypass Resolutions. It accepts the reports of
+// Conductor's workers, and the external completion of a task that no worker is running.
+func refuseForwardUpdate(s *state.State, e *state.Execution, t *state.Task, c *command.UpdateTask) *command.Rejection {
+	if !e.ForwardOnly() || c.ExtendLease {
+		return nil
+	}
+	byWorker := c.Replace && t.Polls > 0 && t.ShortLease == 0 && !state.OwnWorker(t.Worker)
+	if byWorker || t.Place != state.PlaceLeased && s.NodeOf(e, t.Node).Called != def.CallStep {
+		return nil
+	}
+	return command.Reject(command.Conflict, "task ", t.ID.String(), " cannot be updated without its lease, because its function is forward-only; use `pawl execution resolve`")
+}
+
 // parkedResolution returns the decision that an action of command.ResolveParked stands for.
 func parkedResolution(action command.ParkedAction) command.Resolution {
 	return [...]command.Resolution{command.ResumeParked: command.ResolveAgain, command.FailParked: command.ResolveError, command.CompleteParked: command.ResolveResult}[action]

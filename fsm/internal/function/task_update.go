@@ -37,7 +37,7 @@ func ApplyTaskUpdate(s *state.State, c *command.UpdateTask, own bool) (command.R
 		return command.Result{}, command.Reject(command.Conflict, "task ", t.ID.String(), " cannot be updated: its execution is queued by a concurrency limit and has not started").
 			InVersion7("task ", t.ID.String(), ": its execution waits for its quota and has not begun")
 	}
-	if rej := command.FirstRejection(dispatch.RefuseOrdinaryResult(s, t), refuseRequestUpdate(t, s.NodeOf(e, t.Node)), refuseInactiveUpdate(s, t, c)); rej != nil {
+	if rej := command.FirstRejection(dispatch.RefuseOrdinaryResult(s, t), refuseRequestUpdate(t, s.NodeOf(e, t.Node)), refuseInactiveUpdate(s, t, c), refuseForwardUpdate(s, e, t, c)); rej != nil {
 		return command.Result{}, rej
 	}
 	if c.ExtendLease {
