@@ -117,7 +117,7 @@ def test_retry_continues_a_step_of_a_descendant(shared_sandbox):
     assert (stall.remedy.name, stall.remedy.error["type"], stall.remedy.retry) == ("send_parcel", "NameError", True)
     shared_sandbox.advance(600)
     broken.clear()
-    assert (order.retry(), order.result(), order.info().forward_only) == ([], "ship", True)
+    assert (order.retry_stalled(), order.result(), order.info().forward_only) == ([], "ship", True)
     assert list(effects.values()) == ["charge", "ship"] and stall.remedy.idempotency_key in effects
     with pytest.raises(SandboxError, match="expected a call to stall"):
         shared_sandbox.wait_stalled(order)
@@ -132,7 +132,7 @@ def test_retry_skips_a_call_that_needs_resolve(shared_sandbox, action, expected)
     order = shared_sandbox.start(purchase)
     shared_sandbox.wait_stalled(order)
     broken.clear()
-    (skipped,) = order.retry()
+    (skipped,) = order.retry_stalled()
     assert set(skipped.remedy.actions) == {"result", "error", "again"}
     with pytest.raises(ValueError, match="exactly one of"):
         order.resolve("take_money", happened=True, **action)

@@ -326,11 +326,11 @@ class AsyncExecution(Generic[T]):
         confirm: str = "",
         require_confirmation: bool = False,
         build: str = "",
-    ) -> list[WaitReason]:
+    ) -> None:
         """Runs stalled or failed calls again with their idempotency keys, and keeps the completed ones.
 
-        A forward-only execution must be open, and takes only a reason. The retry includes its descendants, and returns
-        the first 100 calls that it skips because they need `resolve`. Any other execution must have ended.
+        A forward-only execution must be open, and takes only a reason; see `retry_stalled`. Any other execution must
+        have ended.
 
         Args:
             reason: A note for the execution's history.
@@ -346,8 +346,15 @@ class AsyncExecution(Generic[T]):
             Conflict: The plan needs confirmation or has changed. The error's `plan` is the current one.
             ClusterError: The execution has the wrong status or nothing to retry, or a retry would be unsafe.
         """
-        request = retry_request(resume_children, calls, steps)
-        response = await self._repair(request, reason, confirm, require_confirmation, build)
+        await self._repair(retry_request(resume_children, calls, steps), reason, confirm, require_confirmation, build)
+
+    async def retry_stalled(self, *, reason: str = "") -> list[WaitReason]:
+        """Continues the stalled work of an open forward-only execution and of its descendants, like `retry`.
+
+        Returns:
+            The first 100 calls that the retry skips, because they need `resolve`.
+        """
+        response = await self._repair(retry_request(False, (), ()), reason, "", False, "")
         return [WaitReason._of(call) for call in response.skipped]
 
     async def resolve(
@@ -764,6 +771,7 @@ class Execution(Generic[T]):
     resume = blocking(AsyncExecution.resume)
     restart = blocking(AsyncExecution.restart)
     retry = blocking(AsyncExecution.retry)
+    retry_stalled = blocking(AsyncExecution.retry_stalled)
     resolve = blocking(AsyncExecution.resolve)
     rerun = blocking(AsyncExecution.rerun)
     plan_restart = blocking(AsyncExecution.plan_restart)
