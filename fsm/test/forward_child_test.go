@@ -149,6 +149,28 @@ func TestForwardKeyedChildIsReplacedOnlyIfItHasLeftNothing(t *testing.T) {
 	})
 }
 
+func TestForwardKeyedChildWithASuppliedResultIsNeverReplaced(t *testing.T) {
+	for _, verdictFirst := range []bool{false, true} {
+		withDurableRuns(t, fmt.Sprint("verdict first=", verdictFirst), func(f durableRun) {
+			f.makes(keyedChild("kid", "k"))
+			kid := f.next("kid")
+			f.failLease(kid.runs(localStep("pay")), false)
+			if kid.operates(&command.TerminateExecution{Exec: kid.id}); verdictFirst {
+				kid.resolves("pay", command.ResolveNotHappened)
+			}
+			f.wantConflict(&command.ResolveParked{Action: command.CompleteParked, Exec: f.id, Ref: "kid", Result: []byte(`{}`)})
+			if kid.operates(f.resolution("kid", command.ResolveResult)); !verdictFirst {
+				kid.resolves("pay", command.ResolveNotHappened)
+			}
+			f.another().makes(keyedChild("kid", "k"))
+			f.wantEmptyQueue("kid.v1")
+			kid.load(kid.id)
+			item := f.must(&command.Bulk{Verb: command.BulkRetry, IDs: []types.ExecID{kid.id}}).Items[0]
+			wantRejected(f.t, command.Result{Rejection: item.Rejection}, command.Conflict, "an operator has supplied")
+		})
+	}
+}
+
 func TestForwardRegistrationAndKeyedChildExcludeEachOther(t *testing.T) {
 	keyed, undo := keyedChild("old", "k"), undoOf("x")
 	refuses := func(f durableRun, c command.Call) {

@@ -313,6 +313,15 @@ func TestForwardStepAcceptsNoReportFromAnOperator(t *testing.T) {
 	f.wantCalls("pay open", "rest failed 1")
 }
 
+func TestForwardFailureDuringAPauseIsAnUnknownOutcome(t *testing.T) {
+	f := newDurableRun(t)
+	pay := f.runs(refundedStep("pay"))
+	f.must(&command.PauseExecution{Exec: f.id})
+	f.failLease(pay, false)
+	f.operates(&command.TerminateExecution{Exec: f.id})
+	f.wantRemedy(explain.WhyUnknownOutcome, false, command.ResolveHappened, command.ResolveNotHappened)
+}
+
 func TestForwardRulesStayWithTheirExecution(t *testing.T) {
 	f := newDurableRun(t)
 	wantRejected(t, f.tryReport(command.AdvanceFunction{Rules: command.Rules04, Strict: true}), command.Conflict, "upgrade its SDK")

@@ -112,7 +112,7 @@ func registerStrictness(s *state.State, c *command.RegisterFunction) {
 // select the forward-only rules only until a worker has registered the function.
 func registerRules(s *state.State, c *command.RegisterFunction) {
 	d, ok := build.LookupDefinition(s, c.Name, c.Version)
-	if ok && d.ForwardOnly != c.ForwardOnly && !definitionIsOutside(d, c.Domain) && (c.Protocol != 0 || d.Unclaimed && c.ForwardOnly) {
+	if ok && d.ForwardOnly != c.ForwardOnly && !definitionIsOutside(d, c.Domain) && (isFromWorker(c) || d.Unclaimed && c.ForwardOnly) {
 		s.Definitions.Mut(d).ForwardOnly = c.ForwardOnly
 	}
 }

@@ -75,6 +75,23 @@ func replacesHolder(s *state.State, e *state.Execution, t *state.Task, holder *s
 	return e.ForwardOnly() && holder.ForwardOnly() && s.CallOf(t).Call.Options().Conflict == command.ConflictJoin && LeftNothing(s, holder)
 }
 
+// markSuppliedChild records in the child of a keyed call that its work is done, so that no other caller replaces it. After
+// the rejection, the proposing node loads an archived child.
+func markSuppliedChild(s *state.State, e *state.Execution, t *state.Task) *command.Rejection {
+	if !joinsByKey(&s.CallOf(t).Call) || s.Scratch.DryRun {
+		return nil
+	}
+	id := flow.AttemptWithChild(s, e, t).Child
+	child, ok := s.Find(id)
+	if !ok {
+		return state.NoExecution(id)
+	}
+	if child.ForwardOnly() {
+		changeRound(s.Executions.Mut(s.Changing(child)), func(x *state.ForwardRound) { x.Supplied = true })
+	}
+	return nil
+}
+
 // AwaitRepairedChild lets the parked attempt t wait for its classic child, which runs again.
 func AwaitRepairedChild(s *state.State, t *state.Task, child *state.Execution) {
 	t = s.Tasks.Mut(t)

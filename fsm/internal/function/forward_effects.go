@@ -26,6 +26,8 @@ func LeftNothing(s *state.State, e *state.Execution) bool {
 		return s.PlanOf(e).RequestTo != "" && !e.RequestLinks().Read
 	case !e.ForwardOnly():
 		return firstCall(s, e) == nil
+	case RoundOf(e).Supplied:
+		return false
 	}
 	s.Spend(min(int(e.NextSeq), maxEffectScan) / effects.RowsPerUnit)
 	_, more := effectsLeftBy(s, e, 0)
@@ -79,6 +81,9 @@ func DescribeEffects(s *state.State, e *state.Execution) (text string, refs []st
 	var parts []string
 	if e.Lineage().HasEarlierCalls() {
 		parts = append(parts, "the calls of its earlier rounds")
+	}
+	if RoundOf(e).Supplied {
+		parts = append(parts, "the work whose result an operator has supplied")
 	}
 	for _, x := range list {
 		t, detail := s.NewestAttemptOf(e, x.Call), "completed"

@@ -95,7 +95,7 @@ func ResolveCall(s *state.State, c *command.ResolveCall) (command.Result, *comma
 	e, t, rej := callToResolve(s, c)
 	if rej == nil && c.Action == command.ResolveResult {
 		check, needed := ResolvedResultCheck(s, c)
-		rej = command.FirstRejection(checkSuppliedResult(s, e, c.Result), checkResultProof(s, check, needed && !s.Scratch.DryRun))
+		rej = command.FirstRejection(checkSuppliedResult(s, e, c.Result), checkResultProof(s, check, needed && !s.Scratch.DryRun), markSuppliedChild(s, e, t))
 	}
 	switch {
 	case rej != nil:
@@ -237,6 +237,11 @@ func refuseForwardUpdate(s *state.State, e *state.Execution, t *state.Task, c *c
 // parkedResolution returns the decision that an action of command.ResolveParked stands for.
 func parkedResolution(action command.ParkedAction) command.Resolution {
 	return [...]command.Resolution{command.ResumeParked: command.ResolveAgain, command.FailParked: command.ResolveError, command.CompleteParked: command.ResolveResult}[action]
+}
+
+// needsResolveCall reports whether only command.ResolveCall may apply an action, because it must load the call's child.
+func needsResolveCall(s *state.State, t *state.Task, action command.ParkedAction) bool {
+	return action == command.CompleteParked && joinsByKey(&s.CallOf(t).Call)
 }
 
 // recordVerdict stores whether a call of the current round has had its effect. The caller must be allowed to change e.

@@ -179,7 +179,7 @@ func ResolveParkedCalls(s *state.State, j state.ParkedResolution) (again bool) {
 		}
 		e := s.ExecOf(t)
 		skip := sequence > j.Newest || e.Over(t) || e.Faulted || e.RevivalQueued() ||
-			e.ForwardOnly() && !slices.Contains(Resolutions(s, e, t), parkedResolution(j.Action))
+			e.ForwardOnly() && (needsResolveCall(s, t, j.Action) || !slices.Contains(Resolutions(s, e, t), parkedResolution(j.Action)))
 		if s.Scratch.Steps <= 0 || !skip && e.Sweep != state.SweepNone {
 			s.ParkedResolution = &j
 			s.Push(state.Item{Kind: state.ItemResolveParked})

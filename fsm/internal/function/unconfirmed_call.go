@@ -93,6 +93,11 @@ func ListUnconfirmed(s *state.State, e *state.Execution) {
 	if x := e.Function; x == nil || e.Status == types.Completed || !x.Protocol2 && !x.Stopped || e.Uncounted() {
 		return
 	}
+	if e.ForwardOnly() { // A pause may have held the end of a call whose declared compensation will not run.
+		for _, k := range flow.HeldRows(s, e, state.HeldFin, state.HeldFin, state.MaxRetryScan) {
+			flow.NoteOutcome(s, e, s.TaskAt(e, k.Serial), false)
+		}
+	}
 	var list []byte
 	for _, id := range unconfirmedCalls(s, e) {
 		f, ok := s.Fragments.Get(types.TaskID{Exec: e.ID, Serial: id})

@@ -119,7 +119,7 @@ func HasUnstartedRetry(s *state.State, e *state.Execution, t *state.Task) bool {
 
 // RefuseBulkRetry skips a child whose failure was handled, because a search for failed executions finds it too.
 func RefuseBulkRetry(s *state.State, id types.ExecID) *command.Rejection {
-	if e, rej := flow.IdleExecution(s, id); rej == nil && e.Status.Terminal() && e.Status != types.Completed {
+	if e, rej := flow.IdleExecution(s, id); rej == nil && endedWithoutSuccess(e) && !e.ForwardOnly() {
 		if isStranded(s, e) {
 			return flow.RefusedByAncestor(s, e)
 		}

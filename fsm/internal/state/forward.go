@@ -13,8 +13,9 @@ func (e *Execution) ForwardOnly() bool {
 
 // ForwardRound holds the fields that only the round of a forward-only function has. It is never changed in place.
 type ForwardRound struct {
-	Began  types.Millis // the time that the code has read before its first result, or 0
-	Called bool         // another execution or an earlier round has provided the input
+	Began    types.Millis // the time that the code has read before its first result, or 0
+	Called   bool         // another execution or an earlier round has provided the input
+	Supplied bool         // an operator has given a keyed caller the result of this unsuccessful execution
 	// Registers and HasKeyedWork exclude each other; see function.admitForwardCall.
 	Registers, HasKeyedWork bool
 	Earlier                 []EarlierCall // at most MaxListedCalls, oldest first
@@ -26,6 +27,7 @@ func (x *ForwardRound) fields(f *store.Codec) {
 	f.Flag(3, &x.Registers)
 	f.Flag(4, &x.HasKeyedWork)
 	store.List(f, 5, &x.Earlier, (*EarlierCall).fields)
+	f.Flag(6, &x.Supplied)
 }
 
 // EarlierCall is a call of an earlier round whose outcome the code has not learned. Its Outcome is the operator's answer.
