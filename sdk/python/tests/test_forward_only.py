@@ -51,7 +51,7 @@ def send_parcel() -> str:
 
 
 @pawl.durable
-def purchase() -> str:
+def pay_item() -> str:
     take_money()
     return send_parcel()
 
@@ -68,7 +68,7 @@ async def purchase_or_collect() -> str:
 @dataclass
 class Basket:
     def buy(self) -> str:
-        return purchase()
+        return pay_item()
 
     def loop(self) -> None:
         pawl.continue_with()
@@ -96,7 +96,7 @@ def store_result(inline: bool) -> object:
 @pytest.mark.parametrize("wait", [lambda _, order: order.result(), lambda sandbox, _: sandbox.advance(120)])
 def test_the_kit_fails_with_the_error_of_a_waiting_step(shared_sandbox, wait):
     broken.add("ship")
-    order = shared_sandbox.start(purchase)
+    order = shared_sandbox.start(pay_item)
     with pytest.raises(SandboxError, match=r'(?s)typo in ship.*in send_parcel.*on_error="raise"'):
         wait(shared_sandbox, order)
     assert list(effects.values()) == ["charge"]
@@ -105,8 +105,8 @@ def test_the_kit_fails_with_the_error_of_a_waiting_step(shared_sandbox, wait):
 
 def test_the_kit_reports_a_waiting_call_that_the_test_ignores():
     broken.add("charge")
-    with pytest.raises(SandboxError, match="typo in charge"), Sandbox(purchase, take_money) as sandbox:
-        order = sandbox.start(purchase)
+    with pytest.raises(SandboxError, match="typo in charge"), Sandbox(pay_item, take_money) as sandbox:
+        order = sandbox.start(pay_item)
         eventually(lambda: order.info().stalled)
 
 
@@ -129,7 +129,7 @@ def test_retry_continues_a_step_of_a_descendant(shared_sandbox):
 )
 def test_retry_skips_a_call_that_needs_resolve(shared_sandbox, action, expected):
     broken.add("charge")
-    order = shared_sandbox.start(purchase)
+    order = shared_sandbox.start(pay_item)
     shared_sandbox.wait_stalled(order)
     broken.clear()
     (skipped,) = order.retry_stalled()
@@ -182,7 +182,7 @@ def test_a_remote_child_that_rejects_its_input_does_not_refund_the_caller():
 
 def test_a_child_can_be_mocked():
     with Sandbox(Basket) as sandbox:
-        sandbox.mock(purchase, "mocked")
+        sandbox.mock(pay_item, "mocked")
         assert sandbox.run(pawl.ref(Basket, "k").buy) == "mocked"
 
 
@@ -192,7 +192,7 @@ def test_explore_tries_every_fault(shared_sandbox):
     def check(outcome):
         outcomes[outcome.faults] = list(effects.values())
 
-    shared_sandbox.explore(purchase, setup=effects.clear, check=check)
+    shared_sandbox.explore(pay_item, setup=effects.clear, check=check)
     for fault in "crash after take_money", "outage after take_money", "outage after send_parcel":
         assert outcomes[fault,] == ["charge", "ship"]
     assert outcomes["timeout during send_parcel",] == ["charge", "ship"]

@@ -22,7 +22,7 @@ def deliver(count: Positive) -> None: ...
 
 @pawl.entity
 @dataclass
-class Shelf:
+class Crate:
     def stock(self, count: Positive) -> None: ...
 
 
@@ -43,7 +43,7 @@ def forward(body: Callable[[], Any]) -> Execution:
         lambda **o: pawl.task("HTTP").options(**o)(),
         lambda **o: child.options(**o)(1),
         lambda **o: child.options(**o).detach(1),
-        lambda **o: pawl.ref(Shelf, "k").stock.options(**o)(1),
+        lambda **o: pawl.ref(Crate, "k").stock.options(**o)(1),
         lambda **o: restock.options(**o)(1),
         lambda **o: pawl.Signal("arrived", int).to(id="x").options(**o)(1),
     ],
@@ -55,7 +55,7 @@ def test_on_error_is_sent_for_every_effect_and_ignored_by_matching(call: Any) ->
 
 
 @pytest.mark.parametrize("count", ["many", 0])
-@pytest.mark.parametrize("call", [child, child.detach, pawl.ref(Shelf, "k").stock, restock])
+@pytest.mark.parametrize("call", [child, child.detach, pawl.ref(Crate, "k").stock, restock])
 def test_an_argument_that_does_not_fit_a_child_stalls(call: Any, count: Any) -> None:
     run = forward(lambda: call(count))
     assert run.fault.startswith("arguments of ") and not run.calls
@@ -217,8 +217,8 @@ def test_a_compensation_that_is_declared_later_names_its_step() -> None:
         (lambda: pawl.durable(description=1)(deliver), "use a string"),
         (lambda: pawl.durable(timelimit=1)(deliver), "unexpected keyword argument 'timelimit'"),
         (lambda: pawl.function(time_limit=5)(deliver), "use @pawl.durable"),
-        (lambda: pawl.entity(description="x")(Shelf), 'rules="0.6"'),
-        (lambda: pawl.entity(rules="0.6", strict=False)(Shelf), "always strict"),
+        (lambda: pawl.entity(description="x")(Crate), 'rules="0.6"'),
+        (lambda: pawl.entity(rules="0.6", strict=False)(Crate), "always strict"),
         (lambda: a.options(on_error="ignore"), 'use "raise"'),
     ],
 )
