@@ -117,7 +117,7 @@ def test_a_return_with_an_open_child_follows_the_options() -> None:
     run = Execution(body, strict=True).end("go").end("child", {}).run()
     assert "child.detach" in run.fault and "compensate.undo" in run.records
     assert run.run(lambda: [pawl.spawn(child), go()][0].cancel()).returned(None)
-    with pytest.raises(ValueError, match=r'allowed values are "0\.3", "0\.4" and "0\.6"'):
+    with pytest.raises(ValueError, match=r'allowed values are "0\.3" and "0\.4"'):
         Execution(body, rules=0.3)
 
 

@@ -594,7 +594,7 @@ class Function(_Declaration[P, T], Generic[P, R, T]):
         if on_continue not in (None, *get_args(OnContinue)):
             raise ValueError(f"{self.name}: on_continue is {on_continue!r}; the allowed values are hold, keep, discard")
         if rules is not None and rules not in RULES:
-            raise ValueError(f'{self.name}: rules is {rules!r}; the allowed values are "0.3", "0.4" and "0.6"')
+            raise ValueError(f'{self.name}: rules is {rules!r}; the allowed values are "0.3" and "0.4", or "0.6"')
         if message_order not in (None, *MESSAGE_ORDERS):
             raise ValueError(
                 f'{self.name}: message_order is {message_order!r}; the allowed values are "arrival" and "code"'
