@@ -2,6 +2,7 @@ package fsm_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/pawlhq/pawl/fsm/command"
@@ -144,6 +145,9 @@ func TestForwardKeyedChildIsReplacedOnlyIfItHasLeftNothing(t *testing.T) {
 		second := f.another()
 		second.makes(keyedChild("kid", "k"))
 		second.wantOutcome("kid", state.CallFailed)
+		if r := f.wantRemedy(explain.WhyUnknownOutcome, false, command.ResolveHappened, command.ResolveNotHappened); r.Remedy.Key != "" || !strings.Contains(r.Text, "why "+kid.id.String()) {
+			f.t.Fatalf("got %q, want the child instead of its key", r.Text)
+		}
 		kid.resolves("pay", command.ResolveNotHappened)
 		f.another().paysInChild(keyedChild("kid", "k"), localStep("pay"))
 	})

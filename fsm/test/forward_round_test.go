@@ -37,7 +37,9 @@ func TestForwardRoundParksTheRepeatOfAnUnknownOutcome(t *testing.T) {
 			f, lost := newDunningRun(t, x.first)
 			f.ends(command.ThenContinue)
 			if f.makes(x.second); x.parked {
-				f.wantRemedy(explain.WhyStalled, false, command.ResolveResult, command.ResolveError)
+				if r := f.wantRemedy(explain.WhyStalled, false, command.ResolveResult, command.ResolveError); r.Remedy.Key != fmt.Sprint(lost.Key) {
+					t.Fatalf("got the key %s, want %v, which the provider has received", r.Remedy.Key, lost.Key)
+				}
 				f.retries()
 				f.must(&command.ResolveParked{Action: command.ResumeParked, Step: "pay"})
 				f.wantConflict(&command.ResolveParked{Action: command.ResumeParked, Exec: f.id, Ref: "pay", NewWork: true})

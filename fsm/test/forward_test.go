@@ -322,6 +322,23 @@ func TestForwardFailureDuringAPauseIsAnUnknownOutcome(t *testing.T) {
 	f.wantRemedy(explain.WhyUnknownOutcome, false, command.ResolveHappened, command.ResolveNotHappened)
 }
 
+func TestForwardCodeCannotReplaceACallThatMayHavePaid(t *testing.T) {
+	f := newDurableRun(t)
+	f.taskType(`{"name":"pay","retryCount":1}`)
+	f.makes(localStep("pay"))
+	f.keepsFailing("pay", 2)
+	if got := f.wantStalledStep(true).Text; !strings.Contains(got, "--result JSON") {
+		t.Fatalf("got %q, want the command for work that is done", got)
+	}
+	changed := command.AdvanceFunction{Calls: []command.Call{localStep("pay__2")}, Notes: []command.CallNote{{Ref: "pay", Kind: command.NoteUnused}}}
+	wantRejected(t, f.tries(changed), command.Conflict, "dropped")
+	f.resolves("pay", command.ResolveResult)
+	wantRejected(t, f.tries(changed), command.Conflict, "dropped")
+	if f.failLease(f.lease, false); !strings.Contains(f.explanation(), `supplied the result of "pay"`) {
+		t.Fatalf("got %q, want the supplied result as a possible cause", f.explanation())
+	}
+}
+
 func TestForwardRulesStayWithTheirExecution(t *testing.T) {
 	f := newDurableRun(t)
 	wantRejected(t, f.tryReport(command.AdvanceFunction{Rules: command.Rules04, Strict: true}), command.Conflict, "upgrade its SDK")

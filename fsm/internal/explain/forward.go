@@ -23,6 +23,7 @@ type Remedy struct {
 	Retry      bool   // a retry of the execution continues the work
 	Actions    []command.Resolution
 	Error      state.MaskedJSON // nil if the worker has reported none
+	child      types.ExecID     // of a call with an unknown outcome
 }
 
 // commandLine returns the command that applies an action to the call, in backticks.
@@ -68,7 +69,12 @@ func (x *Explainer) remedyOf(e *state.Execution, t *state.Task) *Remedy {
 	}
 	if e.IsCall(t) {
 		c := flow.UncertainCall(x.S, t, state.UnknownOutcome)
-		m.Call, m.Name, m.Key, m.Actions = t.Ref, c.Name, c.Key, function.Resolutions(x.S, e, t)
+		if earlier, repeats := function.RepeatedCall(x.S, e, t); repeats && function.IsParkedRepeat(e, t) {
+			c = earlier // The provider has never seen the key of the repeat.
+		}
+		if m.Call, m.Name, m.Actions = t.Ref, c.Name, function.Resolutions(x.S, e, t); command.IsStepKind(x.S.CallOf(t).Call.Kind) {
+			m.Key = c.Key
+		}
 	}
 	return m
 }
@@ -83,6 +89,13 @@ func (x *Explainer) retryAdvice(e *state.Execution, t *state.Task, m *Remedy) (t
 		text = command.Join(text, "Fix the cause, and run `pawl execution retry ", id, "`.")
 	} else {
 		text = command.Join(text, "It continues by itself once the cause is fixed, or at once with `pawl execution retry ", id, "`.")
+	}
+	if t.IsParkedCall() && m.Key != "" && slices.Contains(m.Actions, command.ResolveResult) {
+		text = command.Join(text, " A failed attempt may have had its effect, so ask the provider before you give up or cancel. If the work is done, run ",
+			m.commandLine(e, command.ResolveResult), ".")
+	}
+	if call := x.suspectedResult(e, t); call != nil {
+		text = command.Join(text, " An operator has supplied the result of ", command.Quote(call.Ref), ", which is final. If it has the wrong type, deploy code that also accepts that type.")
 	}
 	switch {
 	case e.IsFunctionTask(t) && e.Canceled() && !e.Stopping():
@@ -134,9 +147,12 @@ func (x *Explainer) repeatAdvice(e *state.Execution, t *state.Task, m *Remedy) s
 func (x *Explainer) verdictRemedy(e *state.Execution, c state.UncertainCall) *Remedy {
 	m := &Remedy{Definition: x.S.PlanOf(e).Name, Call: types.TaskID{Exec: e.ID, Serial: c.ID}.String(), Name: c.Name, Key: c.Key}
 	if c.ID < e.Linked().ContinuedBelow {
-		m.Actions = function.EarlierResolutions(e, c.ID)
+		m.Actions, m.child = function.EarlierResolutions(e, c.ID), c.Exec
 	} else if t := x.S.NewestAttemptOf(e, c.ID); e.Over(t) {
-		m.Actions = function.Resolutions(x.S, e, t)
+		m.Actions, m.child = function.Resolutions(x.S, e, t), flow.AttemptWithChild(x.S, e, t).Child
+	}
+	if !m.child.IsZero() { // No provider has seen the key of a child.
+		m.Key = ""
 	}
 	return m
 }
@@ -144,6 +160,8 @@ func (x *Explainer) verdictRemedy(e *state.Execution, c state.UncertainCall) *Re
 func verdictAdvice(e *state.Execution, m *Remedy) (text string) {
 	if m.Key != "" {
 		text = command.Join("Its idempotency key is ", m.Key, ". ")
+	} else if !m.child.IsZero() {
+		text = command.Join("Its child has made the calls, and this answer does not resolve them. First check and resolve them with `pawl execution why ", m.child.String(), "`. ")
 	}
 	text = command.Join(text, "If it has had any effect, run ", m.commandLine(e, command.ResolveHappened), ".")
 	if slices.Contains(m.Actions, command.ResolveNotHappened) {

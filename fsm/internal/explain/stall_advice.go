@@ -29,8 +29,21 @@ func (x *Explainer) stallAdvice(e *state.Execution, t *state.Task) string {
 // t. The server knows the type of a result only if the step has an output schema.
 func (x *Explainer) suppliedResultAdvice(e *state.Execution, t *state.Task) string {
 	stop := repair.TerminationOf(x.S, e)
-	if !e.IsFunctionTask(t) || stop.Unsafe {
+	if stop.Unsafe {
 		return ""
+	}
+	call := x.suspectedResult(e, t)
+	if call == nil {
+		return ""
+	}
+	return command.Join("An operator supplied the result of ", command.Quote(call.Ref), ". If that result is wrong, run `pawl execution terminate ", stop.Root.ID.String(),
+		"`, which runs no compensation, and then `", repair.RerunCommandLine(call), " --result JSON`", retryOfRoot(stop), ". Otherwise the code is at fault. ")
+}
+
+// suspectedResult returns the call whose supplied result may have stalled the function's task t, or nil.
+func (x *Explainer) suspectedResult(e *state.Execution, t *state.Task) *state.Task {
+	if !e.IsFunctionTask(t) {
+		return nil
 	}
 	scanned := 0
 	for id, call := range x.S.Tasks.Before(types.TaskID{Exec: e.ID, Serial: math.MaxUint32}) {
@@ -38,11 +51,10 @@ func (x *Explainer) suppliedResultAdvice(e *state.Execution, t *state.Task) stri
 			break
 		}
 		if function.HasSuppliedResult(call) && (call.Entry > e.Function.Acted || strings.Contains(t.Reason, call.Ref)) {
-			return command.Join("An operator supplied the result of ", command.Quote(call.Ref), ". If that result is wrong, run `pawl execution terminate ", stop.Root.ID.String(),
-				"`, which runs no compensation, and then `", repair.RerunCommandLine(call), " --result JSON`", retryOfRoot(stop), ". Otherwise the code is at fault. ")
+			return call
 		}
 	}
-	return ""
+	return nil
 }
 
 // terminationCaveat corrects the error of a stalled child that advises terminating it. SDKs write such errors without

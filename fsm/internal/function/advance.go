@@ -44,7 +44,7 @@ func Advance(s *state.State, c *command.AdvanceFunction) (command.Result, *comma
 	case len(c.Calls)+len(c.Drops)+len(c.Interrupts)+len(c.Notes) > max(AlwaysAdmittedCalls, s.Scratch.Steps):
 		return command.Result{}, command.Reject(command.Busy, "the server is recording too many calls at once; try again shortly")
 	}
-	if rej := command.FirstRejection(refuseClassicReport(e, c), RefuseOldProtocol(e, c.Protocol)); rej != nil {
+	if rej := command.FirstRejection(refuseClassicReport(e, c), refuseReplacedCall(s, e, c), RefuseOldProtocol(e, c.Protocol)); rej != nil {
 		return command.Result{}, rej
 	}
 	e = s.Executions.Mut(e)

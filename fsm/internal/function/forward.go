@@ -49,6 +49,30 @@ func refuseClassicReport(e *state.Execution, c *command.AdvanceFunction) *comman
 	return command.Reject(command.Conflict, "execution ", e.ID.String(), " is forward-only, which this worker does not support; upgrade its SDK to 0.6 or later")
 }
 
+// refuseReplacedCall rejects a new call that takes the place of an unused one whose outcome no code has received. It is
+// probably the same work with other arguments. The check must precede adoptProtocol, which raises Acted.
+func refuseReplacedCall(s *state.State, e *state.Execution, report *command.AdvanceFunction) *command.Rejection {
+	for _, n := range report.Notes {
+		if n.Kind != command.NoteUnused || !e.ForwardOnly() {
+			continue
+		}
+		t, ok := s.LatestOf(e, n.Ref)
+		if !ok || !e.IsCall(t) || t.PassedOn && t.Entry <= e.Function.Acted {
+			continue
+		}
+		f := s.CallOf(t)
+		replaces := func(c *command.Call) bool {
+			_, recorded := s.LatestOf(e, c.Ref)
+			return c.Kind.HasEffect() && c.Name == f.Call.Name && !recorded
+		}
+		if f.Call.Strict && !f.Call.Dropped && report.AnyCall(replaces) && (t.Open() || effectOf(s, e, f, nil) != 0) {
+			return command.Reject(command.Conflict, "the code skips ", command.Quote(t.Ref), ", which may have had its effect, and makes a new call with that name; ",
+				"remove the name from the option dropped, and keep the recorded arguments for open executions with since")
+		}
+	}
+	return nil
+}
+
 // refuseAccidentalEnd rejects a report that would fail an execution although no code has decided that. Only an input
 // from outside the cluster may be refused, because its sender can correct it.
 func refuseAccidentalEnd(s *state.State, e *state.Execution, c *command.AdvanceFunction) *command.Rejection {

@@ -71,6 +71,7 @@ func earlierCallOf(s *state.State, e *state.Execution, f *state.Fragment) (state
 	}
 	t := s.NewestAttempt(e, f)
 	c := state.EarlierCall{Call: flow.UncertainCall(s, t, state.UnknownOutcome), StepKey: o.Key, Digest: f.Call.Digest}
+	c.Call.Exec = flow.AttemptWithChild(s, e, t).Child
 	if c.Call.Outcome = effects.OutcomeUnknown; happened || t.Status == types.TaskStatusCompleted {
 		c.Call.Outcome = effects.OutcomeCompleted
 	}

@@ -30,7 +30,8 @@ func (x *ForwardRound) fields(f *store.Codec) {
 	f.Flag(6, &x.Supplied)
 }
 
-// EarlierCall is a call of an earlier round whose outcome the code has not learned. Its Outcome is the operator's answer.
+// EarlierCall is a call of an earlier round whose outcome the code has not learned. Call.Outcome is the operator's
+// answer, and Call.Exec the child, if any.
 type EarlierCall struct {
 	Call    UncertainCall
 	StepKey string
