@@ -148,6 +148,9 @@ func TestForwardKeyedChildIsReplacedOnlyIfItHasLeftNothing(t *testing.T) {
 		if r := f.wantRemedy(explain.WhyUnknownOutcome, false, command.ResolveHappened, command.ResolveNotHappened); r.Remedy.Key != "" || !strings.Contains(r.Text, "why "+kid.id.String()) {
 			f.t.Fatalf("got %q, want the child instead of its key", r.Text)
 		}
+		if f.ends(command.ThenContinue); strings.Contains(f.explanation(), "idempotency key") {
+			f.t.Fatalf("got %q, want no question about the child's key", f.explanation())
+		}
 		kid.resolves("pay", command.ResolveNotHappened)
 		f.another().paysInChild(keyedChild("kid", "k"), localStep("pay"))
 	})
@@ -234,5 +237,9 @@ func TestForwardCallBehindALockNamesTheStalledHolder(t *testing.T) {
 	f.makes(command.Call{Kind: def.CallChild, Ref: "E.m", Name: "E.m", Input: entityInput("a")})
 	if r := f.wantStalledStep(true); r.Task.Exec != holder.id {
 		t.Fatalf("got %+v, want the stall of %s", r, holder.id)
+	}
+	f.operates(&command.TerminateExecution{Exec: holder.id})
+	if f.operates(&command.TerminateExecution{Exec: f.next("E.m").id}); !strings.Contains(f.explanation(), "`pawl entity set`") {
+		t.Fatalf("got %q, want a warning about the entity's state", f.explanation())
 	}
 }

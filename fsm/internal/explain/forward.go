@@ -6,6 +6,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/internal/build"
+	"github.com/pawlhq/pawl/fsm/internal/dispatch"
 	"github.com/pawlhq/pawl/fsm/internal/effects"
 	"github.com/pawlhq/pawl/fsm/internal/flow"
 	"github.com/pawlhq/pawl/fsm/internal/function"
@@ -44,6 +45,9 @@ func (x *Explainer) forwardStall(e *state.Execution, t *state.Task) (inBackoff b
 		r.Count, r.Names, r.Text = int(t.Retry), []string{t.Ref}, command.Join(r.Text, ", which waits for an operator")
 	} else if t.Place == state.PlaceDelayed && t.Ready-t.Scheduled >= state.MinStallBackoff && !e.Stopping() {
 		r.Until, r.Text = t.Ready, command.Join(r.Text, ", and is tried again", x.in(t.Ready))
+	}
+	if !m.Retry && x.S.CallOf(t).Call.Kind == def.CallChild && dispatch.IsMethodName(x.S, m.Name) {
+		r.Text = command.Join(r.Text, ". The entity's state lacks the changes of the unfinished method, and a supplied result does not add them. If you supply one, also correct the state with `pawl entity set`")
 	}
 	switch {
 	case m.Retry:

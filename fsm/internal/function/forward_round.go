@@ -38,6 +38,8 @@ func closeForwardRound(s *state.State, e *state.Execution) *command.Rejection {
 		for f := range callsOf(s, e) {
 			if c, unknown := earlierCallOf(s, e, f); unknown {
 				earlier = append(earlier, c)
+			} else if joinsByKey(&f.Call) && f.Call.IsUncertain(state.UnknownOutcome) { // The child keeps its own list, and a repeat joins it.
+				flow.UnlistUnknownOutcome(s, e, f.ID.Serial)
 			}
 			if len(earlier) <= state.MaxListedCalls {
 				continue
