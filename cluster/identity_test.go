@@ -197,12 +197,12 @@ func TestLeaseReachesTheNodeOfItsWorkerWhole(t *testing.T) {
 	l.Schema.Source = nil
 	l.Key.First.Exec = l.Task.Exec
 	w := &wire.Writer{}
-	writeWithInline(w, &l)
+	writeWithRules(w, &l)
 	r := &wire.Reader{Rest: w.Buf}
-	if got := readWithInline(r); r.Err != nil || len(r.Rest) != 0 || !cmp.Equal(got, l) {
+	if got := readWithRules(r); r.Err != nil || len(r.Rest) != 0 || !cmp.Equal(got, l) {
 		t.Errorf("%s (%v)", cmp.Diff(l, got), r.Err)
 	}
-	l.Checkpoint, l.RequestContext, l.EntityState, l.Inline = nil, "", nil, false
+	l.Checkpoint, l.RequestContext, l.EntityState, l.Inline, l.Rules = nil, "", nil, false, 0
 	w = &wire.Writer{}
 	writeIdentified(w, &l)
 	r = &wire.Reader{Rest: w.Buf}

@@ -45,6 +45,9 @@ func leaseOfVersion(version fsm.Version) (l fsm.Leased) {
 	fill(reflect.ValueOf(&l).Elem(), new(int))
 	l.Told, l.Secrets, l.SecretNames, l.Schema.Source = nil, nil, nil, nil // never sent
 	l.Key.First.Exec = l.Task.Exec
+	if version < fsm.ForwardOnly {
+		l.Rules = 0
+	}
 	if version < fsm.InlineSteps {
 		l.Inline = false
 	}

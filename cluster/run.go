@@ -49,6 +49,7 @@ func Start(ctx context.Context, p *Parts, h Host) (stopped <-chan struct{}) {
 	p.Net.HandleInline(peer.ResumableLeases, p.Slots.takeGuardedLeases(readResumable))
 	p.Net.HandleInline(peer.EntityLeases, p.Slots.takeGuardedLeases(readWithEntity))
 	p.Net.HandleInline(peer.InlineLeases, p.Slots.takeGuardedLeases(readWithInline))
+	p.Net.HandleInline(peer.RuledLeases, p.Slots.takeGuardedLeases(readWithRules))
 	p.Net.HandleInline(peer.Committed, receiveCommit(p.trans))
 	p.Net.HandleInline(peer.Health, p.Members.hear)
 	p.Net.HandleInline(peer.Applied, p.Members.hearApplied)

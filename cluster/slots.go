@@ -138,7 +138,9 @@ func (s *Slots) send() {
 // unknown version gets the newest one. If it cannot read that, it takes the leases from its own log.
 func (s *Slots) leaseFormat(node fsm.NodeID, guarded bool) (peer.Kind, func(*wire.Writer, *fsm.Leased)) {
 	switch h, known := s.links.Remote(node); {
-	case !known || h.MaxVersion >= uint16(fsm.InlineSteps):
+	case !known || h.MaxVersion >= uint16(fsm.ForwardOnly):
+		return peer.RuledLeases, writeWithRules
+	case h.MaxVersion >= uint16(fsm.InlineSteps):
 		return peer.InlineLeases, writeWithInline
 	case h.MaxVersion >= uint16(fsm.Interaction):
 		return peer.EntityLeases, writeWithEntity
@@ -374,5 +376,17 @@ func writeWithInline(w *wire.Writer, l *fsm.Leased) {
 func readWithInline(r *wire.Reader) fsm.Leased {
 	l := readWithEntity(r)
 	l.Inline = r.Byte() != 0
+	return l
+}
+
+// writeWithRules adds the field of State version 19 to writeWithInline.
+func writeWithRules(w *wire.Writer, l *fsm.Leased) {
+	writeWithInline(w, l)
+	w.Byte(byte(l.Rules))
+}
+
+func readWithRules(r *wire.Reader) fsm.Leased {
+	l := readWithInline(r)
+	l.Rules = fsm.FunctionRules(r.Byte())
 	return l
 }

@@ -78,6 +78,9 @@ const EntityLeases Kind = 60
 // InlineLeases replaces EntityLeases for a node that supports State version 17. Each lease also says whether its step is inline.
 const InlineLeases Kind = 59
 
+// RuledLeases replaces InlineLeases for a node that supports State version 19. Each lease also has the rules of its function.
+const RuledLeases Kind = 81
+
 // What nodes say before they are members of one cluster.
 const (
 	Promise Kind = 64 + iota // asks for, or withdraws, the promise to one initiator
