@@ -178,6 +178,75 @@ func TestForwardKeyedChildWithASuppliedResultIsNeverReplaced(t *testing.T) {
 	}
 }
 
+func TestForwardVerdictsThatDisagreeDoNotFreeAKey(t *testing.T) {
+	// abandons returns a terminated child whose payment has an unknown outcome. Its caller has received the error.
+	abandons := func(caller durableRun, call command.Call) durableRun {
+		caller.makes(raising(call))
+		kid := caller.next("kid")
+		caller.failLease(kid.runs(localStep("pay")), false)
+		kid.operates(&command.TerminateExecution{Exec: kid.id})
+		return kid
+	}
+	for _, childFirst := range []bool{false, true} {
+		resolveBoth := func(caller, kid durableRun, ofCall, ofStep command.Resolution) {
+			if childFirst {
+				kid.resolves("pay", ofStep)
+			}
+			kid.load(kid.id)
+			if caller.resolves("kid", ofCall); !childFirst {
+				kid.resolves("pay", ofStep)
+			}
+			caller.another().makes(keyedChild("kid", "k"))
+			caller.wantEmptyQueue("kid.v1")
+		}
+		withDurableRuns(t, fmt.Sprint("the keyed call has happened, child first=", childFirst), func(f durableRun) {
+			resolveBoth(f, abandons(f, keyedChild("kid", "k")), command.ResolveHappened, command.ResolveNotHappened)
+		})
+		withDurableRuns(t, fmt.Sprint("a step below has happened, child first=", childFirst), func(f durableRun) {
+			f.makes(keyedChild("kid", "k"))
+			keyed := f.next("kid")
+			below := abandons(keyed, callNamed(def.CallChild, "kid"))
+			keyed.ends(command.ThenFail)
+			resolveBoth(keyed, below, command.ResolveNotHappened, command.ResolveHappened)
+		})
+	}
+}
+
+func TestForwardCallAboveAKeyedChildAcceptsNoResult(t *testing.T) {
+	withDurableRuns(t, "nothing is left", func(f durableRun) {
+		f.makes(callNamed(def.CallChild, "kid"))
+		kid := f.next("kid")
+		kid.makes(keyedChild("kid", "k"))
+		f.next("kid").ends(command.ThenFail)
+		kid.operates(&command.TerminateExecution{Exec: kid.id})
+		f.wantRemedy(explain.WhyStalled, false, command.ResolveError, command.ResolveAgain)
+	})
+	withDurableRuns(t, "joined", func(f durableRun) {
+		kid, _ := f.paysInChild(keyedChild("kid", "batch"), localStep("pay"))
+		second := f.another()
+		second.makes(keyedChild("kid", "batch"))
+		kid.makes(keyedChild("kid", "k"))
+		f.next("kid").ends(command.ThenFail)
+		kid.operates(&command.TerminateExecution{Exec: kid.id})
+		for _, caller := range []durableRun{f, second} {
+			caller.wantRemedy(explain.WhyStalled, false, command.ResolveError, command.ResolveAgain)
+		}
+	})
+}
+
+func TestForwardCallGetsNoOutcomeWhileItsTerminatedChildMayRun(t *testing.T) {
+	withDurableRuns(t, "terminated", func(f durableRun) {
+		f.makes(callNamed(def.CallChild, "kid"))
+		kid := f.next("kid")
+		f.taskType(`{"name":"pay","responseTimeoutSeconds":86400}`)
+		kid.runs(localStep("pay"))
+		kid.operates(&command.TerminateExecution{Exec: kid.id})
+		f.wantRemedy(explain.WhyStalled, false)
+		f.tick(parkedDay)
+		f.wantRemedy(explain.WhyStalled, false, command.ResolveResult, command.ResolveError)
+	})
+}
+
 func TestForwardRegistrationAndKeyedChildExcludeEachOther(t *testing.T) {
 	keyed, undo := keyedChild("old", "k"), undoOf("x")
 	refuses := func(f durableRun, c command.Call) {

@@ -31,7 +31,7 @@ func TestForwardRoundParksTheRepeatOfAnUnknownOutcome(t *testing.T) {
 	}{
 		"same arguments": {payment("", 1), payment("", 1), true}, "same key": {payment("a", 1), payment("a", 2), true},
 		"new key": {payment("", 1), payment("a", 1), true}, "other key": {payment("a", 1), payment("b", 1), false},
-		"other arguments": {payment("", 1), payment("", 2), false},
+		"removed key": {payment("a", 1), payment("", 1), true}, "other arguments": {payment("", 1), payment("", 2), false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f, lost := newDunningRun(t, x.first)

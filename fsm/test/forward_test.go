@@ -146,7 +146,7 @@ func (f durableRun) wantStalledStep(retry bool) explain.Reason {
 func (f durableRun) wantSameKey(earlier command.Leased) command.Leased {
 	f.t.Helper()
 	l := f.mustPoll(earlier.Queue)
-	if l.Key != earlier.Key {
+	if fmt.Sprint(l.Key) != fmt.Sprint(earlier.Key) {
 		f.t.Fatalf("got the key %v, want %v", l.Key, earlier.Key)
 	}
 	return l
@@ -311,6 +311,88 @@ func TestForwardStepAcceptsNoReportFromAnOperator(t *testing.T) {
 	}
 	f.must(&command.UpdateTask{Task: rest.Task, Replace: true, Status: types.TaskStatusFailedTerminal}) // a worker of Conductor
 	f.wantCalls("pay open", "rest failed 1")
+}
+
+func TestForwardWaitingCallAcceptsNoReportFromAnOperator(t *testing.T) {
+	refuses := func(f durableRun, task types.TaskID) {
+		t.Helper()
+		for _, status := range []types.TaskStatus{types.TaskStatusFailed, types.TaskStatusFailedTerminal, types.TaskStatusCompleted} {
+			for _, replace := range []bool{false, true} {
+				wantRejected(t, f.do(&command.UpdateTask{Task: task, Replace: replace, Status: status}), command.Conflict, "pawl execution resolve")
+			}
+		}
+	}
+	f := newDurableRun(t)
+	pay := f.runs(refundedStep("pay"))
+	refuses(f, pay.Task)
+	f.must(&command.ProgressTask{Task: pay.Task, Lease: pay.Lease, CallbackSeconds: 60})
+	refuses(f, pay.Task)
+	f.tick(60_000)
+	f.complete(f.mustPoll("pay"), `{}`)
+
+	f.makes(callNamed(def.CallTask, "rest"))
+	refuses(f, f.keepsFailing("rest", 8).Task)
+	f.resolves("rest", command.ResolveError)
+
+	f.ends(command.ThenFail)
+	refuses(f, f.keepsFailing("undo", 8).Task)
+	f.tick(480_000)
+	refuses(f, f.mustPoll("undo").Task)
+}
+
+func TestForwardCallGetsNoOutcomeWhileATimedOutAttemptMayRun(t *testing.T) {
+	for _, step := range []string{"pay", "undo"} {
+		t.Run(step, func(t *testing.T) {
+			f := newDurableRun(t)
+			f.taskType(`{"name":"` + step + `","retryCount":0,"timeoutSeconds":5,"responseTimeoutSeconds":5,"timeoutPolicy":"RETRY"}`)
+			if f.makes(refundedStep("pay")); step == "undo" {
+				f.complete(f.mustPoll("pay"), `{}`)
+				f.ends(command.ThenFail)
+			}
+			l := f.pollShort(command.Queue(step), command.LeaseRequest{Millis: 5000})
+			f.tick(4000)
+			f.must(&command.UpdateTask{Task: l.Task, ExtendLease: true, Status: types.TaskStatusInProgress})
+			f.tick(1000)
+			if r := f.wantRemedy(explain.WhyStalled, false, command.ResolveAgain); strings.Contains(r.Text, "--error") || !strings.Contains(r.Text, "lease expires in 4") {
+				t.Fatalf("got %q, want the end of the lease instead of a refused command", r.Text)
+			}
+			f.wantConflict(&command.ResolveParked{Action: command.FailParked, Exec: f.id, Ref: step})
+			f.tick(4000)
+			f.wantStalledStep(false)
+		})
+	}
+}
+
+func TestForwardStepKeyKeepsItsSuppliedResult(t *testing.T) {
+	f := newDurableRun(t)
+	f.taskType(`{"name":"pay","retryCount":0}`)
+	payment := func(ref string) command.Call {
+		return command.Call{Kind: def.CallStep, Ref: ref, Name: "pay", Key: "k"}
+	}
+	lost := f.runs(raising(payment("pay")))
+	f.failLease(lost, false)
+	f.wantConflict(f.resolution("pay", command.ResolveResult))
+	f.resolves("pay", command.ResolveHappened)
+	f.makes(payment("pay__2"))
+	f.failLease(f.wantSameKey(lost), false)
+	f.resolves("pay__2", command.ResolveResult)
+	f.makes(payment("pay__3"))
+	f.wantEmptyQueue("pay")
+	f.wantOutcome("pay__3", state.CallCompleted)
+}
+
+func TestForwardStallNamesACallThatABugMayHaveCaused(t *testing.T) {
+	for _, later := range []bool{false, true} {
+		f := newDurableRun(t)
+		f.complete(f.runs(localStep("release")), `{}`)
+		if f.reports(command.AdvanceFunction{Notes: []command.CallNote{{Ref: "release", Kind: command.NoteCleanup}}}); later {
+			f.complete(f.runs(localStep("ship")), `{}`)
+		}
+		f.failLease(f.lease, false)
+		if got := f.wantRemedy(explain.WhyStalled, true).Text; strings.Contains(got, `called "release"`) == later || strings.Contains(got, "--force") == later {
+			t.Fatalf("later effect %t: got %q, want a warning only for the newest effect", later, got)
+		}
+	}
 }
 
 func TestForwardFailureDuringAPauseIsAnUnknownOutcome(t *testing.T) {

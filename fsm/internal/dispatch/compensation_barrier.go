@@ -3,6 +3,7 @@ package dispatch
 import (
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/internal/state"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // KeepsPermit reports whether e must keep the permit of its policy until all work in its tree has ended.
@@ -22,12 +23,17 @@ func AtBarrier(s *state.State, e *state.Execution) bool {
 
 // LastRevoked returns the revoked lease that expires last, or the zero value. An outage extends it, because the
 // worker cannot learn of the revocation meanwhile.
-func LastRevoked(s *state.State, e *state.Execution) (last state.RevokedLease) {
+func LastRevoked(s *state.State, e *state.Execution) state.RevokedLease {
+	return LastRevokedOf(s, e, func(types.TaskID) bool { return true })
+}
+
+// LastRevokedOf is LastRevoked for the leases of the selected tasks.
+func LastRevokedOf(s *state.State, e *state.Execution, selected func(types.TaskID) bool) (last state.RevokedLease) {
 	if e.Saga == nil {
 		return last
 	}
 	for _, l := range e.Saga.Revoked {
-		if l.Expires = afterGrace(s, l.Expires); l.Expires > last.Expires {
+		if l.Expires = afterGrace(s, l.Expires); l.Expires > last.Expires && selected(l.Task) {
 			last = l
 		}
 	}

@@ -101,15 +101,48 @@ func (x *Explainer) retryAdvice(e *state.Execution, t *state.Task, m *Remedy) (t
 	if call := x.suspectedResult(e, t); call != nil {
 		text = command.Join(text, " An operator has supplied the result of ", command.Quote(call.Ref), ", which is final. If it has the wrong type, deploy code that also accepts that type.")
 	}
-	switch {
+	switch cleanup := x.possibleCleanup(e, t); {
 	case e.IsFunctionTask(t) && e.Canceled() && !e.Stopping():
 		return command.Join(text, " The cancellation needs the code too. To compensate without it, run `pawl execution cancel ", id, " --force`.")
+	case cleanup != nil:
+		return command.Join(text, " If a finally, defer or catch block called ", command.Quote(cleanup.Ref), " because of the bug, the fixed code may stall too, ",
+			"because that call may have undone earlier work. Only in that case, compensate with `pawl execution cancel ", id, " --force`.")
 	case t.IsParkedCall() && e.IsCompensation(t):
-		return command.Join(text, " Older compensations wait for it. To give it up, run ", m.commandLine(e, command.ResolveError), ".")
+		return command.Join(text, " Older compensations wait for it.", x.errorAdvice(e, t, m, "To give it up"))
 	case t.IsParkedCall():
-		return command.Join(text, " If it cannot succeed, run ", m.commandLine(e, command.ResolveError), ".")
+		return command.Join(text, x.errorAdvice(e, t, m, "If it cannot succeed"))
 	}
 	return text
+}
+
+// possibleCleanup returns the newest effect of a stalled function if the SDK has reported that a bug may have caused it.
+// It returns nil unless t is the function's task.
+func (x *Explainer) possibleCleanup(e *state.Execution, t *state.Task) *state.Task {
+	if !e.IsFunctionTask(t) || e.Stopping() {
+		return nil
+	}
+	scanned := 0
+	for id, call := range x.S.Tasks.Before(types.TaskID{Exec: e.ID, Serial: e.NextSerial}) {
+		if scanned++; id.Exec != e.ID || scanned > state.MaxRetryScan || !x.spend() {
+			break
+		}
+		if !e.IsCall(call) || !x.S.CallOf(call).Call.Kind.HasEffect() {
+			continue
+		}
+		if x.S.CallOf(call).Call.Cleanup {
+			return call
+		}
+		break
+	}
+	return nil
+}
+
+// errorAdvice returns the sentence that offers to fail a parked call, or the reason why the operator must wait.
+func (x *Explainer) errorAdvice(e *state.Execution, t *state.Task, m *Remedy, introduction string) string {
+	if until := function.RunningUntil(x.S, e, t); until != 0 {
+		return command.Join(" A worker may still be running its work. You can give it a result or an error when that lease expires", x.in(until), ".")
+	}
+	return command.Join(" ", introduction, ", run ", m.commandLine(e, command.ResolveError), ".")
 }
 
 // newerBuild returns the current build of an execution's application, or a placeholder if the execution already has it.
@@ -132,7 +165,7 @@ func (x *Explainer) decisionAdvice(e *state.Execution, t *state.Task, m *Remedy)
 	if slices.Contains(m.Actions, command.ResolveAgain) && !function.HasUnreplaceableChild(x.S, e, t) {
 		text = command.Join(text, " If it must still be done, run ", m.commandLine(e, command.ResolveAgain), ".")
 	}
-	return command.Join(text, " To give it up, run ", m.commandLine(e, command.ResolveError), ".")
+	return command.Join(text, x.errorAdvice(e, t, m, "To give it up"))
 }
 
 // repeatAdvice explains a call that may repeat the work of an earlier round.

@@ -108,7 +108,7 @@ func updateBarriers(s *state.State, e *state.Execution, t *state.Task, status ty
 // attempt's execution and of its ancestors.
 func RevokeLease(s *state.State, e *state.Execution, t *state.Task) {
 	blockEntities(s, e, t)
-	if t.Place != state.PlaceLeased || t.Job != state.JobNone || e.IsFunctionTask(t) || s.IsUndoTask(e, t) || !s.Since(state.CompensationsAwaitTree) {
+	if t.Place != state.PlaceLeased || t.Job != state.JobNone || e.IsFunctionTask(t) || s.IsUndoTask(e, t) && !e.ForwardOnly() || !s.Since(state.CompensationsAwaitTree) {
 		return
 	}
 	lease := state.RevokedLease{Task: t.ID, Expires: leaseExpiry(s, e, t)}

@@ -22,6 +22,10 @@ func noteChildEnd(s *state.State, e *state.Execution, t *state.Task, child *stat
 		x.ChildDecided, x.ChildTerminated, x.ChildLeftNothing = decided, !decided && child.Status == types.Terminated, clean
 		x.ChildUnfinished = !clean && (!decided || s.CallOf(t).Call.Dropped)
 	})
+	if o := s.CallOf(t).Call.Options(); child.ForwardOnly() && RoundOf(child).HasKeyedWork { // noteKeyedCall omits calls that have joined the child.
+		o.KeysBelow = true
+		s.Fragments.Mut(s.CallOf(t)).Call.Optional = o.OrNil()
+	}
 }
 
 // resetFailure deletes the facts about the last failure of a call that is about to run again.
@@ -75,8 +79,8 @@ func replacesHolder(s *state.State, e *state.Execution, t *state.Task, holder *s
 	return e.ForwardOnly() && holder.ForwardOnly() && s.CallOf(t).Call.Options().Conflict == command.ConflictJoin && LeftNothing(s, holder)
 }
 
-// markSuppliedChild records in the child of a keyed call that its work is done, so that no other caller replaces it. After
-// the rejection, the proposing node loads an archived child.
+// markSuppliedChild records in the child of a keyed call that an operator has confirmed its work, so that no other caller
+// replaces it. After the rejection, the proposing node loads an archived child.
 func markSuppliedChild(s *state.State, e *state.Execution, t *state.Task) *command.Rejection {
 	if !joinsByKey(&s.CallOf(t).Call) || s.Scratch.DryRun {
 		return nil

@@ -58,7 +58,8 @@ func effectOf(s *state.State, e *state.Execution, f *state.Fragment, undone map[
 	}
 	t, x := s.NewestAttempt(e, f), f.Call.Options().Forward
 	switch d := flow.DispatchFacts(s, e, t); {
-	case x.Verdict == command.ResolveNotHappened, len(undone) > 0 && undone[flow.EffectKey(s, t)]:
+	case len(undone) > 0 && undone[flow.EffectKey(s, t)]:
+	case x.Verdict == command.ResolveNotHappened && command.IsStepKind(f.Call.Kind): // The calls of a child can get other verdicts later.
 	case t.Status == types.TaskStatusCompleted, x.Verdict == command.ResolveHappened:
 		return effects.OutcomeCompleted
 	case !command.IsStepKind(f.Call.Kind):
@@ -83,7 +84,7 @@ func DescribeEffects(s *state.State, e *state.Execution) (text string, refs []st
 		parts = append(parts, "the calls of its earlier rounds")
 	}
 	if RoundOf(e).Supplied {
-		parts = append(parts, "the work whose result an operator has supplied")
+		parts = append(parts, "the work that an operator has supplied or confirmed")
 	}
 	for _, x := range list {
 		t, detail := s.NewestAttemptOf(e, x.Call), "completed"

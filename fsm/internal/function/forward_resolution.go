@@ -31,12 +31,42 @@ func Resolutions(s *state.State, e *state.Execution, t *state.Task) []command.Re
 			return append(list, command.ResolveNewWork)
 		}
 		return list
-	case HasUnreplaceableChild(s, e, t) && !joinsByKey(c):
-		return list
-	case joinsByKey(c) && !HasUnreplaceableChild(s, e, t): // Another caller would not see a supplied result, and would do the work.
+	case RunningUntil(s, e, t) != 0:
+		list = nil
+	case c.Options().KeysBelow, joinsByKey(c) && !HasUnreplaceableChild(s, e, t):
+		// Another caller would not see a supplied result, and would do the keyed work.
 		list = []command.Resolution{command.ResolveError}
 	}
+	if HasUnreplaceableChild(s, e, t) && !joinsByKey(c) {
+		return list
+	}
 	return append(list, command.ResolveAgain)
+}
+
+// RunningUntil returns the time until which a worker may still run an earlier attempt of the open call of t, or a step of
+// its terminated child. It returns 0 if all such leases have expired.
+func RunningUntil(s *state.State, e *state.Execution, t *state.Task) (until types.Millis) {
+	if t.RetriedOf == 0 {
+		return 0
+	}
+	var childID types.ExecID
+	if s.CallOf(t).Call.Options().Forward.ChildTerminated {
+		childID = flow.AttemptWithChild(s, e, t).Child
+		if child, ok := s.Find(childID); ok {
+			until = dispatch.LastRevoked(s, child).Expires
+		}
+	}
+	ofCall := func(id types.TaskID) bool {
+		if id.Exec != e.ID { // A lease without a task stands for several others.
+			return id.IsZero() || id.Exec == childID
+		}
+		attempt, ok := s.Tasks.Get(id)
+		return ok && attempt.Node == t.Node
+	}
+	if until = max(until, dispatch.LastRevokedOf(s, e, ofCall).Expires); until <= s.Now {
+		return 0
+	}
+	return until
 }
 
 func joinsByKey(c *state.CallInfo) bool {
@@ -96,6 +126,8 @@ func ResolveCall(s *state.State, c *command.ResolveCall) (command.Result, *comma
 	if rej == nil && c.Action == command.ResolveResult {
 		check, needed := ResolvedResultCheck(s, c)
 		rej = command.FirstRejection(checkSuppliedResult(s, e, c.Result), checkResultProof(s, check, needed && !s.Scratch.DryRun), markSuppliedChild(s, e, t))
+	} else if rej == nil && c.Action == command.ResolveHappened && t != nil {
+		rej = markSuppliedChild(s, e, t)
 	}
 	switch {
 	case rej != nil:
@@ -175,6 +207,10 @@ func callCondition(s *state.State, e *state.Execution, t *state.Task) string {
 		return "a worker is running it, so wait until that attempt has ended"
 	case IsParkedRepeat(e, t):
 		return "it has not run, because it may repeat a call of an earlier round"
+	case RunningUntil(s, e, t) != 0:
+		return command.Join("a worker may still be running its work, so wait ", dispatch.DurationText(RunningUntil(s, e, t)-s.Now), " for that lease to expire")
+	case c.Options().KeysBelow && t.IsParkedCall():
+		return "its child has keyed children, whose work another execution would repeat after a supplied result"
 	case HasUnreplaceableChild(s, e, t):
 		return "its child may have left effects, which another child would repeat"
 	case len(Resolutions(s, e, t)) == 0:
@@ -222,13 +258,17 @@ func resolveOpenCall(s *state.State, r *state.Run, t *state.Task, action command
 }
 
 // refuseForwardUpdate rejects a report without a lease that would bypass Resolutions. It accepts the reports of
-// Conductor's workers, and the external completion of a task that no worker is running.
+// Conductor's workers, and the external completion of a task that is neither leased nor waiting for a retry.
 func refuseForwardUpdate(s *state.State, e *state.Execution, t *state.Task, c *command.UpdateTask) *command.Rejection {
 	if !e.ForwardOnly() || c.ExtendLease {
 		return nil
 	}
 	byWorker := c.Replace && t.Polls > 0 && t.ShortLease == 0 && !state.OwnWorker(t.Worker)
-	if byWorker || t.Place != state.PlaceLeased && s.NodeOf(e, t.Node).Called != def.CallStep {
+	external := t.Place != state.PlaceLeased && (t.Polls > 0 || t.RetriedOf == 0 || !flow.DispatchFacts(s, e, t).Started)
+	if s.NodeOf(e, t.Node).Called == def.CallStep {
+		byWorker, external = byWorker && t.Place == state.PlaceLeased && c.Worker == t.Worker, false
+	}
+	if byWorker || external {
 		return nil
 	}
 	return command.Reject(command.Conflict, "task ", t.ID.String(), " cannot be updated without its lease, because its function is forward-only; use `pawl execution resolve`")

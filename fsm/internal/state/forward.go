@@ -15,7 +15,7 @@ func (e *Execution) ForwardOnly() bool {
 type ForwardRound struct {
 	Began    types.Millis // the time that the code has read before its first result, or 0
 	Called   bool         // another execution or an earlier round has provided the input
-	Supplied bool         // an operator has given a keyed caller the result of this unsuccessful execution
+	Supplied bool         // an operator has resolved a keyed call of this execution with a result, or as happened
 	// Registers and HasKeyedWork exclude each other; see function.admitForwardCall.
 	Registers, HasKeyedWork bool
 	Earlier                 []EarlierCall // at most MaxListedCalls, oldest first
