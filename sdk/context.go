@@ -30,7 +30,8 @@ type Context struct {
 
 	requestContext map[string]string
 
-	entity *entityRun // nil unless the function is a method
+	entity    *entityRun // nil unless the function is a method
+	continues bool       // a branch has returned the result of ContinueWith
 
 	closures     atomic.Int32     // the number of running closures that the driver has lent
 	readOnly     bool             // the run only provides a closure

@@ -55,6 +55,8 @@ func (c *Context) conclude(body *replay.Future, fresh bool) *apiv1.AdvanceReport
 		if !m.Drain(body) {
 			return c.endCanceled()
 		}
+		c.checkBranches(m.UnreadErrors())
+		c.refuseLostContinue()
 		output, _ := body.Value.(string)
 		result := &apiv1.ReturnFunction{Output: output}
 		c.addEntityState(result)
@@ -80,6 +82,7 @@ func (c *Context) conclude(body *replay.Future, fresh bool) *apiv1.AdvanceReport
 	if !m.Drain(body) || !m.Aware(body) {
 		return c.endCanceled()
 	}
+	c.checkBranches(m.UnreadErrors())
 	m.CheckConsumedMessages()
 	if step := m.UnansweredStep(); step != "" && !c.forwardOnly() {
 		c.log.Warn("function continues with new input while the outcome of a step is unknown, and the next round gets new idempotency keys; "+
@@ -114,6 +117,9 @@ func (c *Context) endWithError(body *replay.Future, fresh bool) *apiv1.AdvanceRe
 	default:
 		m.StallAfterError(body, "the function returned an error that is not terminal: "+describeError(err).summary())
 	}
+	if call == nil { // A deferred call may fail after ContinueWith.
+		c.refuseLostContinue()
+	}
 	m.Fail(body)
 	fail := &apiv1.FailFunction{Reason: failureReason(err), Output: describeError(err).output()}
 	fail.InputRejected = payload != nil && payload.input || c.entity != nil && c.entity.inputRejected
@@ -125,6 +131,36 @@ func (c *Context) endWithError(body *replay.Future, fresh bool) *apiv1.AdvanceRe
 		fail.Cause, fail.Unhandled = call.failedCalls(m.UnreadFailures())
 	}
 	return &apiv1.AdvanceReport{Then: &apiv1.AdvanceReport_Fail{Fail: fail}}
+}
+
+// checkBranches stalls a forward-only execution if one of the branches has ended with an error that would stall the function.
+func (c *Context) checkBranches(branches []*replay.Future) {
+	for _, f := range branches {
+		if c.noteContinue(f); c.forwardOnly() && isBug(f.Err) {
+			c.machine.StallAfterError(f, "a branch returned an error that is not terminal: "+describeError(f.Err).summary())
+		}
+	}
+}
+
+// isBug reports whether err is neither a decision of the code nor the outcome of a call.
+func isBug(err error) bool {
+	_, call := errors.AsType[*CallError](err)
+	_, signal := errors.AsType[*SignalError](err)
+	_, terminal := errors.AsType[*terminalError](err)
+	_, continues := errors.AsType[*continueError](err)
+	return err != nil && !call && !signal && !terminal && !continues && !errors.Is(err, ErrCanceled) && !errors.Is(err, ErrDropped)
+}
+
+func (c *Context) noteContinue(branch *replay.Future) {
+	if _, ok := errors.AsType[*continueError](branch.Err); ok {
+		c.continues = true
+	}
+}
+
+func (c *Context) refuseLostContinue() {
+	if c.continues && c.forwardOnly() {
+		c.machine.Stall("a branch returned the result of ContinueWith, but the function ends without starting the next round; return that error from the function")
+	}
 }
 
 func (c *Context) endCanceled() *apiv1.AdvanceReport {

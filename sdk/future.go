@@ -133,6 +133,7 @@ func (f *Future[T]) await() (value T, err error) {
 		return value, ErrDropped
 	}
 	if f.branch {
+		f.c.noteContinue(f.inner)
 		if errors.Is(f.inner.Err, ErrCanceled) && f.c.machine.Canceled() {
 			f.c.machine.Acknowledge(f.inner)
 		}
@@ -239,7 +240,8 @@ func Each[In, Out any](c *Context, items []In, limit int, f func(*Context, In) (
 // A future that a losing branch only waited for is not canceled.
 //
 // If the execution is canceled during the race, Race waits for the running steps of the losers, so that they can
-// register their compensations.
+// register their compensations. A forward-only execution stalls if a branch returns an error that is neither Terminal
+// nor the error of a call.
 func Race[T any](c *Context, branches ...func(*Context) (T, error)) (winner int, value T, err error) {
 	if err := c.machine.Enter(); err != nil {
 		return 0, value, err
@@ -256,12 +258,14 @@ func Race[T any](c *Context, branches ...func(*Context) (T, error)) (winner int,
 		})
 	}
 	winner = c.machine.Wait(inner...)
+	c.checkBranches(inner) // A bug must not cancel the other branches.
 	for _, f := range slices.Backward(inner) {
 		c.machine.Cancel(f)
 	}
 	for _, f := range inner {
 		c.machine.Wait(f)
 	}
+	c.checkBranches(inner)
 	value, err = (&Future[T]{c: c, branch: true, inner: inner[winner]}).await()
 	return winner, value, err
 }

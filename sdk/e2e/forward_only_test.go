@@ -114,6 +114,47 @@ func TestBugDoesNotEndAForwardOnlyExecution(t *testing.T) {
 	wantStall(l.site, changed.Execution(l.Client, id), "input")
 }
 
+func TestErrorOfABranchDoesNotEndAForwardOnlyExecution(t *testing.T) {
+	l := newLedger(newSite(t, 1))
+	returns := func(err error) func(*pawl.Context) (string, error) {
+		return func(*pawl.Context) (string, error) { return "", err }
+	}
+	waits := func(c *pawl.Context) (string, error) {
+		defer l.refund.Must(c, "book")
+		return pawl.WaitFor[string](c, "never")
+	}
+	const bug, lostRound = "a branch returned an error that is not terminal", "without starting the next round"
+	typo := returns(errors.New("typo"))
+	cases := []struct {
+		want string
+		body func(*pawl.Context)
+	}{
+		{bug, func(c *pawl.Context) { _, _, _ = pawl.Race(c, waits, typo) }},
+		{bug, func(c *pawl.Context) { _, _, _ = pawl.Race(c, returns(nil), typo) }},
+		{bug, func(c *pawl.Context) { pawl.Spawn(c, typo) }},
+		{lostRound, func(c *pawl.Context) { pawl.Spawn(c, returns(pawl.ContinueWith(0))) }},
+		{lostRound, func(c *pawl.Context) { _, _ = pawl.Spawn(c, returns(pawl.ContinueWith(0))).Get() }},
+		{"", func(c *pawl.Context) { _, _, _ = pawl.Race(c, returns(pawl.Terminal(errors.New("no")))) }},
+		{"", func(c *pawl.Context) { _, _ = pawl.Spawn(c, typo).Get() }},
+	}
+	body := func(c *pawl.Context, i int) (string, error) { cases[i].body(c); return "done", nil }
+	f, classic := pawl.NewDurable("branches", body), pawl.NewFunction("classic", body)
+	l.serve(f, classic, l.refund)
+	for i, x := range cases {
+		if e := start(l.site, f, i); x.want != "" {
+			wantStall(l.site, e, x.want)
+		} else {
+			wantResult(l.site, e, "done")
+		}
+	}
+	if len(l.effects) > 0 {
+		t.Errorf("got the effects %v, want no deferred step of a losing branch", l.effects)
+	}
+	for i := range cases {
+		wantResult(l.site, start(l.site, classic, i), "done")
+	}
+}
+
 func TestRetrySkipsACallThatNeedsADecision(t *testing.T) {
 	l := newLedger(newSite(t, 1))
 	once := pawl.NewStep("once", failAlways, pawl.Retries(0))

@@ -36,6 +36,10 @@ func (c *checker) problemOf(node ast.Node, stack []ast.Node) string {
 		return "the go statement" + goroutineAdvice
 	case *ast.SelectStmt:
 		return "the select statement may choose another case in each replay of a durable function; use pawl.Select"
+	case *ast.CallExpr:
+		if c.calleeName(node) == sdkPath+".ContinueWith" && isDiscarded(stack) {
+			return "the result of pawl.ContinueWith is discarded, so the next round does not start; return it from the function"
+		}
 	case *ast.RangeStmt:
 		if c.isMap(node.X) && !c.ignoresOrder(node, stack[len(stack)-1]) {
 			return "the loop over a map" + mapOrderAdvice
@@ -44,6 +48,17 @@ func (c *checker) problemOf(node ast.Node, stack []ast.Node) string {
 		return c.problemOfName(fullName(c.TypesInfo.Uses[node]), stack)
 	}
 	return ""
+}
+
+// isDiscarded reports whether a call is a statement, or is assigned to the blank identifier. stack holds its ancestors.
+func isDiscarded(stack []ast.Node) bool {
+	switch parent := stack[len(stack)-1].(type) {
+	case *ast.ExprStmt, *ast.DeferStmt:
+		return true
+	case *ast.AssignStmt:
+		return len(parent.Lhs) == 1 && types.ExprString(parent.Lhs[0]) == "_"
+	}
+	return false
 }
 
 func (c *checker) problemOfName(name string, stack []ast.Node) string {

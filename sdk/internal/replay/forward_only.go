@@ -1,6 +1,11 @@
 package replay
 
-import apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+import (
+	"maps"
+	"slices"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+)
 
 // forwardOnly reports whether the execution follows the rules V0_6. The server implements most of them.
 func (m *Machine) forwardOnly() bool {
@@ -13,4 +18,9 @@ func (m *Machine) advice(classic, forwardOnly string) string {
 		return forwardOnly
 	}
 	return classic
+}
+
+// UnreadErrors returns the branches that have ended with an error that no code has read, oldest first.
+func (m *Machine) UnreadErrors() []*Future {
+	return slices.SortedFunc(maps.Keys(m.unreadErrors), byCreation)
 }

@@ -168,6 +168,7 @@ def test_a_bug_in_a_task_group_does_not_cancel_the_other_steps() -> None:
     prices: dict[str, int] = {}
 
     async def lookup() -> int:
+        await b()
         return prices["book"]
 
     async def body() -> None:
@@ -175,10 +176,147 @@ def test_a_bug_in_a_task_group_does_not_cancel_the_other_steps() -> None:
             group.create_task(a(1))
             group.create_task(lookup())
 
-    run = forward(body)
+    run = forward(body).end("b").run()
     assert run.refs() == ["a"] and "KeyError" in run.end("a").run().fault
     prices["book"] = 1
     assert run.run().returned(None)
+
+
+async def in_task_group(*work: Any) -> None:
+    async with asyncio.TaskGroup() as group:
+        for coroutine in work:
+            group.create_task(coroutine)
+
+
+async def first_completed(*work: Any) -> None:
+    _, pending = await asyncio.wait(map(asyncio.create_task, work), return_when=asyncio.FIRST_COMPLETED)
+    for task in pending:
+        task.cancel()
+    await asyncio.gather(*pending, return_exceptions=True)
+
+
+@pytest.mark.parametrize("bug", [NameError, TypeError, KeyError])
+@pytest.mark.parametrize(
+    "combine",
+    [
+        in_task_group,
+        first_completed,
+        asyncio.gather,
+        lambda *work: asyncio.gather(*work, return_exceptions=True),
+        pawl.race,
+        lambda *work: pawl.each(lambda coroutine: coroutine, work),
+    ],
+)
+def test_a_bug_in_a_branch_stalls_before_other_code_reacts(combine: Any, bug: type[Exception]) -> None:
+    async def sibling() -> None:
+        try:
+            await pawl.wait_for("go")
+        except asyncio.CancelledError:
+            await undo()
+            raise
+
+    async def work() -> None:
+        await a()
+        if broken:
+            raise bug("typo")
+        await b()
+
+    async def body() -> None:
+        try:
+            await combine(sibling(), work())
+        except Exception:
+            raise pawl.Terminal("failed") from None
+
+    broken = True
+    run = forward(body).end("a").run()
+    assert bug.__name__ in run.fault and not run.reports
+    broken = False
+    assert (run.run().fault, run.refs()) == ("", ["go", "b"])
+
+
+def test_only_a_decision_ends_a_branch_of_a_race() -> None:
+    def fail(error: Exception) -> None:
+        raise error
+
+    def loser() -> None:
+        try:
+            a()
+        finally:
+            fail(ValueError("typo"))
+
+    def winner(error: Exception) -> Callable[[], None]:
+        def body() -> None:
+            with contextlib.suppress(Exception):
+                pawl.race(a, lambda: fail(error))
+
+        return body
+
+    assert "ValueError" in forward(winner(ValueError("typo"))).fault
+    assert "ValueError" in forward(lambda: pawl.race(loser, b)).end("b").run().fault
+    assert Execution(lambda: pawl.race(loser, b), strict=True).end("b").run().returned(None)
+    for decision in pawl.Terminal("no"), TimeoutError():
+        assert forward(winner(decision)).returned(None)
+
+
+@pytest.mark.parametrize("release", [undo, lambda: pawl.spawn(lambda: undo()).result()])
+@pytest.mark.parametrize("bug", [NameError, TypeError, AttributeError])
+def test_a_programming_error_runs_no_step_in_a_finally_block(bug: type[Exception], release: Any) -> None:
+    def body() -> None:
+        try:
+            a()
+            if broken:
+                raise bug("typo")
+            b()
+        finally:
+            release()
+
+    broken = True
+    assert Execution(body, strict=True).end("a").run().refs() == ["undo"]
+    run = forward(body).end("a").run()
+    assert bug.__name__ in run.fault and not run.reports
+    broken = False
+    assert run.run().end("b").run().end("undo").run().returned(None)
+
+
+@pytest.mark.parametrize("call", [lambda work: work(), lambda work: pawl.spawn(work).result()])
+def test_fixed_code_names_the_step_that_another_error_has_run(call: Any) -> None:
+    prices: dict[str, int] = {}
+
+    def work() -> None:
+        try:
+            a(prices["book"])
+        finally:
+            undo()
+
+    run = forward(lambda: call(work)).end("undo").run()
+    assert "KeyError" in run.fault
+    prices["book"] = 1
+    assert "undo ran while a bug was unwinding" in run.run().fault and run.fault.endswith("cancel --force")
+
+
+def test_a_caught_continue_with_stalls() -> None:
+    def returns() -> None:
+        with contextlib.suppress(BaseException):
+            pawl.continue_with()
+
+    def fails() -> None:
+        returns()
+        raise pawl.Terminal("failed")
+
+    def unread() -> None:
+        pawl.spawn(pawl.continue_with)
+
+    def cleans_up() -> None:
+        try:
+            pawl.continue_with()
+        finally:
+            a()
+
+    for body in returns, fails, unread:
+        assert "without starting the next round" in forward(body).fault
+        assert Execution(body, strict=True).ending
+    assert forward(cleans_up).end("a").run().ending.kind == "continue"
+    assert forward(cleans_up).end("a", outcome=FAILED).run().ending.kind == "fail"
 
 
 def test_an_interrupted_step_does_not_end_an_execution_that_was_not_canceled() -> None:

@@ -19,7 +19,6 @@ import {
 } from './errors.js'
 import {
   CallKind,
-  CallNote_Kind,
   ContinueFunction_Compensations as OnContinue,
   FunctionRules,
   RecordedCall_Outcome as Outcome,
@@ -36,7 +35,7 @@ import { type CallRecord, isWait } from './replay/journal.js'
 import { type FaultKind, Machine, type MachineConfig } from './replay/machine.js'
 import { entityRef } from './replay/records.js'
 import { isForwardOnly, rulesOf, type Spec } from './spec.js'
-import { failsFunction, findAggregatedBug } from './terminal-errors.js'
+import { Continuation, failsFunction, findAggregatedBug } from './terminal-errors.js'
 import { type TraceContext, withTrace } from './tracing.js'
 import { selectInput } from './trigger-metadata.js'
 
@@ -61,15 +60,6 @@ export interface History {
 const canceled: Ending = { case: 'canceled', value: {} }
 const onContinue = { hold: OnContinue.HOLD, keep: OnContinue.KEEP, discard: OnContinue.DISCARD }
 
-/** Thrown by continueWith. */
-export class Continuation extends Error {
-  override name = 'Continuation'
-
-  constructor(readonly input: unknown) {
-    super('a catch block must rethrow the error of pawl.continueWith')
-  }
-}
-
 /** A machine that runs the body of a declared function, and decides how the execution ends. */
 export class Activation extends Machine {
   readonly executionId: string
@@ -82,6 +72,8 @@ export class Activation extends Machine {
   /** Set in a method of an entity. The key is parsed on first use. */
   entityState: EntityState | undefined
   entityKey: string | undefined
+  /** The code has called continueWith. */
+  continues = false
   /** The number of cancellations that the body was aware of when it ended. */
   private bodyAwareOf = 0
   /** The error of the call that has failed the function. */
@@ -275,12 +267,7 @@ export class Activation extends Machine {
     }
     if (badSignal) return this.signals.reject(badSignal) ? undefined : this.failOrStall(error)
     if (this.cancellation.requested && findCause(error, Dropped)) return canceled
-    // The last effect may have run in a catch or finally block, and only because of this bug.
-    const last = this.path.lastResult?.record
-    if (last?.outcome === Outcome.COMPLETED && !last.cleanup && this.records.reachedEnd) {
-      this.outbox.notes.push({ ref: last.ref, kind: CallNote_Kind.CLEANUP })
-    }
-    return void this.stall(reasonOf(error), 'bug', error)
+    return void this.stallOnBug(error)
   }
 
   /** Waits for the work that the body has left open, and returns the final ending. */
@@ -293,6 +280,12 @@ export class Activation extends Machine {
       )
       const aware = this.bodyAwareOf === cancellation.count && !pending
       if (cancellation.halted.ended || !(aware || (drained && ending.case === 'return'))) ending = canceled
+    }
+    // A call in a finally block may fail after continueWith.
+    if (this.forwardOnly && this.continues && (ending.case === 'return' || (ending.case === 'fail' && !this.cause))) {
+      const advice = 'call it outside of try blocks, and await a branch or helper that calls it'
+      this.stall(`the function called pawl.continueWith, but ends without starting the next round; ${advice}`)
+      return ending
     }
     if (ending.case === 'return' && this.entityState) ending = await this.commit(this.entityState, ending.value.output)
     if (ending.case === 'continue') {

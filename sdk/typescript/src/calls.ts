@@ -1,6 +1,6 @@
 // The calls that the code of a function can make.
 import { createHash, randomBytes } from 'node:crypto'
-import { Activation, checkOutcome, Continuation } from './activation.js'
+import { Activation, checkOutcome } from './activation.js'
 import { type Callable, checkNoChildOptions, checkNotInline } from './call-options.js'
 import { decodeRecorded } from './defaults.js'
 import { type Duration, toMillis } from './duration.js'
@@ -16,6 +16,7 @@ import { type Future, scope, Slot } from './replay/branch.js'
 import { type CallRecord, startsExecution } from './replay/journal.js'
 import { Mismatch } from './replay/machine.js'
 import { type Spec, spec } from './spec.js'
+import { Continuation } from './terminal-errors.js'
 
 /**
  * Waits on a durable timer, without holding a worker.
@@ -202,7 +203,7 @@ export async function shield<T>(body: () => T): Promise<Awaited<T>> {
  * @throws `TypeError` outside a durable function.
  */
 export function continueWith(input?: unknown): never {
-  activation('pawl.continueWith')
+  activation('pawl.continueWith').continues = true
   throw new Continuation(input)
 }
 

@@ -1,5 +1,5 @@
 import { inspect } from 'node:util'
-import { CallError, Dropped, type FailureOptions, findCause, Terminal } from './errors.js'
+import { BadSignal, CallError, Dropped, type FailureOptions, findCause, Terminal } from './errors.js'
 
 type ErrorClass = abstract new (...args: never[]) => Error
 
@@ -10,6 +10,15 @@ export const classicTerminalClasses = new Set<ErrorClass>()
 /** The way in which a step of a forward-only function waits. A step that has had its effect is parked. */
 type Recovery = 'retry' | 'park'
 const recoveries = new WeakMap<Terminal, Recovery>()
+
+/** Thrown by continueWith. */
+export class Continuation extends Error {
+  override name = 'Continuation'
+
+  constructor(readonly input: unknown) {
+    super('a catch block must rethrow the error of pawl.continueWith')
+  }
+}
 
 /**
  * Registers error classes that are expected outcomes, such as a library's usage limit. If a function does not catch
@@ -30,6 +39,17 @@ export function terminalErrors(...types: ErrorClass[]): void {
 export function failsFunction(error: unknown, forwardOnly: boolean): boolean {
   if (forwardOnly && recoveryOf(error)) return false
   return [...classes, ...(forwardOnly ? [] : classicTerminalClasses)].some((type) => findCause(error, type))
+}
+
+/** Reports whether an error would stall a forward-only function that does not catch it. */
+export function isBug(error: unknown): boolean {
+  const expected: ErrorClass[] = [CallError, Dropped, BadSignal, Continuation]
+  return !expected.some((type) => findCause(error, type)) && !failsFunction(error, true)
+}
+
+/** Reports whether an error has a class that JavaScript itself throws for wrong code. */
+export function isProgrammingError(error: unknown): boolean {
+  return [TypeError, ReferenceError, RangeError, SyntaxError].some((type) => error instanceof type)
 }
 
 /** Returns a bug among the errors of Promise.any. Without that bug, its alternative might have succeeded. */

@@ -5,11 +5,13 @@ import { setImmediate } from 'node:timers/promises'
 import { z } from 'zod'
 import * as pawl from '../dist/esm/index.js'
 import { testKit } from '../dist/esm/testing.js'
-import { collect, recorder, work } from './support.js'
+import { cluster, collect, recorder, until, work } from './support.js'
 
 const logger = recorder()
 const kit = await testKit(undefined, { serve: [], logger })
 after(() => kit.close())
+/** A cluster without a kit, because a kit terminates an execution whose code stalls. */
+const plain = await cluster()
 
 const ledger: string[] = []
 const refund = pawl.step('refund', () => void ledger.push('refund'))
@@ -168,6 +170,80 @@ test('a bug stalls, and only Terminal compensates', async (t) => {
   assert.ok(!ledger.includes('refund'))
   await assert.rejects(kit.run(declined, undefined), /no stock/)
   assert.equal(ledger.at(-1), 'refund')
+})
+
+test('a bug in parallel work stalls before other code reacts, and the fixed code continues', async (t) => {
+  let error: Error | undefined
+  const lookUp = pawl.step('look_up', () => 0)
+  const helper = async () => {
+    await lookUp()
+    if (error) throw error
+  }
+  const sibling = async () => {
+    try {
+      await pawl.waitFor('go')
+    } finally {
+      if (error) await refund()
+    }
+  }
+  const loser = () => pawl.waitFor('never').finally(helper)
+  const bug = new TypeError('typo')
+  const cases: [Error, () => Promise<unknown>][] = [
+    [new Error('typo'), () => pawl.race(sibling, helper)],
+    [bug, () => pawl.race(loser, () => pawl.sleep(0))],
+    [bug, () => Promise.race([sibling(), helper()])],
+    [bug, () => Promise.race([helper(), Promise.resolve()]).then(() => pawl.waitFor('go'))],
+    [bug, () => Promise.any([sibling(), helper()])],
+    [bug, () => Promise.all([sibling(), helper()])],
+    [bug, () => Promise.allSettled([helper()])],
+    [bug, () => pawl.each([0], helper)],
+    [bug, () => Promise.resolve(void pawl.spawn(helper))],
+  ]
+  const body = async (i: number) => {
+    await charge()
+    await cases[i]?.[1]().catch(() => refund())
+  }
+  const [parallel, classic] = [pawl.durableFn('parallel', body), pawl.fn('classic_parallel', body)]
+  await serve(t)
+  await work(t, { address: plain.address, serve: [parallel, charge, refund, lookUp] }).ready
+  for (const [i, [thrown]] of cases.entries()) {
+    error = thrown
+    const run = await plain.client.start(parallel, i)
+    await until(async () => (await run.get()).stalled || (await run.get()).status !== 'RUNNING')
+    assert.match((await run.get()).stallReason, /a branch threw [^]*typo/, `case ${i}`)
+    await run.signal('go')
+    error = undefined
+    // The worker's own retry may have completed the execution.
+    await run.retryStalled().catch((refusal: pawl.PawlError) => assert.equal(refusal.code, 'conflict'))
+    await run.result()
+  }
+  assert.ok(!ledger.includes('refund'))
+  error = bug
+  await kit.run(classic, 7)
+  assert.equal(ledger.at(-1), 'refund')
+})
+
+test('a caught continueWith stalls', async (t) => {
+  const body = async (ending: string) => {
+    if (ending === 'next round') return ending
+    await charge()
+    try {
+      pawl.continueWith('next round')
+    } catch (error) {
+      if (ending === 'rethrow') throw error
+      if (ending === 'fail') throw new pawl.Terminal('failed')
+    }
+    return 'caught'
+  }
+  const [catching, classic] = [pawl.durableFn('catching', body), pawl.fn('classic_catching', body)]
+  await serve(t)
+  for (const ending of ['return', 'fail']) {
+    const run = kit.execution((await catching.start(ending)).id)
+    await assert.rejects(run.result(), /stalled: [^]*without starting the next round/)
+    await run.terminate()
+  }
+  assert.deepEqual([await kit.run(catching, 'rethrow'), await kit.run(classic, 'return')], ['next round', 'caught'])
+  assert.ok(!ledger.includes('refund'))
 })
 
 test('the declaration registers its settings and its input schema', async (t) => {

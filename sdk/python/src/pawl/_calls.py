@@ -308,6 +308,7 @@ def continue_with(*args: Any, **kwargs: Any) -> NoReturn:
             signature.arguments(text)
     except PayloadError as error:
         branch.machine.abort(branch, f"arguments of pawl.continue_with: {error}")
+    invocation.continues = True
     raise Continue(text)
 
 

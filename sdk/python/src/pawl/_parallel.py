@@ -36,7 +36,13 @@ async def _apply(branch: Branch, work: Any, args: tuple[Any, ...], kwargs: dict[
 
 def _body(work: Any) -> Body:
     async def alternative(branch: Branch) -> Any:
-        result = await _apply(branch, work, (), {})
+        try:
+            result = await _apply(branch, work, (), {})
+        except Exception as error:  # It would end the race, or be lost.
+            branch.machine.check_error(
+                error, (Exception,), "a branch of a race raised an exception that is not terminal"
+            )
+            raise
         await branch.machine.end_alternative(branch)
         return result
 

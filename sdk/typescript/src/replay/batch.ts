@@ -88,6 +88,7 @@ export class Batch {
         try {
           results[index] = await scope.run(context, this.body, index)
         } catch (error) {
+          this.machine.checkBranchError(error)
           this.errors.push(error)
           this.wake()
         }

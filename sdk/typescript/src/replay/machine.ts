@@ -1,10 +1,11 @@
 // Runs the code of a durable function against its recorded calls, without I/O.
 // docs/internals/protocol.md specifies the rules.
 import { firstDifference } from '../difference.js'
-import { BadSignal, Canceled, Dropped, findCause, messageOf, StepFailed } from '../errors.js'
-import { CallKind, FunctionRules, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
+import { BadSignal, Canceled, Dropped, findCause, messageOf, reasonOf, StepFailed } from '../errors.js'
+import { CallKind, CallNote_Kind, FunctionRules, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
 import { parse } from '../json.js'
 import type { Ending, NewCall } from '../work-stream/messages.js'
+import { isBug, isProgrammingError } from '../terminal-errors.js'
 import { bindTrace } from '../tracing.js'
 import { Acceptance } from './acceptance.js'
 import { Arrivals } from './arrivals.js'
@@ -240,6 +241,24 @@ export class Machine {
     this.schedule()
   }
 
+  /** Stalls because of an error. The last effect may have run in a catch or finally block, and only because of it. */
+  stallOnBug(error: unknown, reason = reasonOf(error)): void {
+    const last = this.path.lastResult?.record
+    if (!this.stopped && last?.outcome === Outcome.COMPLETED && !last.cleanup && this.records.reachedEnd) {
+      this.outbox.notes.push({ ref: last.ref, kind: CallNote_Kind.CLEANUP })
+    }
+    this.stall(reason, 'bug', error)
+  }
+
+  /**
+   * Stalls a forward-only execution if a programming error has ended parallel work, before other code can react to it.
+   * In a branch of pawl.race, every error that is not terminal counts, because it would cancel the other branches.
+   */
+  checkBranchError(error: unknown, inRace = false): void {
+    if (!this.forwardOnly || this.cancellation.forced || !(inRace || isProgrammingError(error)) || !isBug(error)) return
+    this.stallOnBug(error, `a branch threw an error that is not terminal: ${reasonOf(error)}`)
+  }
+
   /** Stalls with a mismatch although the records fit. Queued registrations are sent, so a cancellation can run them. */
   stallOnAmbiguity(reason: string): void {
     if (this.stopped) return
@@ -296,6 +315,7 @@ export class Machine {
     const own = (branch.origin = origin ?? this.branches.openBranch())
     const settle = (failed: boolean, value: unknown) => {
       this.branches.current() // The body may have ended with the outcome of another branch's promise.
+      if (failed && !tool) this.checkBranchError(value, alternative)
       if (!origin) this.branches.closeBranch(own)
       // An alternative of a race that has read no result is the default case of a poll, so deferred ones end first.
       const yields = alternative && !failed && !branch.lastRead && this.arrivals.resumeAll()

@@ -26,6 +26,7 @@ export function observeRaces(): void {
       const machine = currentBranch()?.machine
       if (!machine || !items?.[Symbol.iterator]) return method.call(self, items)
       const contenders = [...items]
+      watchForBugs(machine, contenders)
       if (name === 'allSettled') machine.branches.labelBatch(contenders)
       else machine.signals.noteReadyLosers(contenders)
       const combine = () => {
@@ -42,11 +43,19 @@ export function observeRaces(): void {
 function observeAll(method: (items: unknown) => Promise<unknown>, self: unknown, [items]: [unknown?]) {
   const machine = currentBranch()?.machine
   if (machine && Array.isArray(items)) {
+    watchForBugs(machine, items)
     machine.branches.labelBatch(items)
     const unread = machine.signals.unreadAmong(items)
     machine.batchFailures.watchAll(items, () => machine.signals.abandonAll(unread))
   }
   return method.call(self, items)
+}
+
+/** Checks the errors of async helpers, which the native methods may collect or discard. */
+function watchForBugs(machine: Machine, members: unknown[]): void {
+  for (const member of machine.forwardOnly ? members : []) {
+    if (member instanceof Promise) member.catch((error: unknown) => machine.checkBranchError(error))
+  }
 }
 
 function observe(machine: Machine, contenders: unknown[], result: Promise<unknown>): Promise<unknown> {

@@ -80,3 +80,9 @@ func loops(c *pawl.Context, prices, copied map[string]int) (total int, text stri
 	slices.Sort(names)
 	return total, text, names
 }
+
+func rounds(_ *pawl.Context) error {
+	pawl.ContinueWith(1)     // want return it
+	_ = pawl.ContinueWith(1) // want return it
+	return pawl.ContinueWith(1)
+}

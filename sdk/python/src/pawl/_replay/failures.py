@@ -2,12 +2,20 @@
 
 from collections.abc import Iterable
 
-from pawl._errors import BadSignal, CallError, Canceled, Terminal
+from pawl._errors import BadSignal, CallError, Canceled, Defect, Dropped, Terminal
+from pawl._replay.records import Record
 from pawl._replay.scope import Fork
 
 # The attribute of an exception that lists the errors of each batch in which it has ended an item.
 _BATCHES = "_pawl_batches"
+# The attribute of an exception that lists the effects which were called while it was in flight.
+CLEANUP_CALLS = "_pawl_cleanup_calls"
 _MAX_CAUSES = 32
+
+# A forward-only execution makes no call while it handles one of these errors, because they are nearly always bugs.
+PROGRAMMING_ERRORS = (NameError, TypeError, AttributeError, Defect)
+# Code often catches the additional errors on purpose, so they are bugs only if they end a branch.
+BRANCH_BUGS = (*PROGRAMMING_ERRORS, LookupError, ArithmeticError, AssertionError, ImportError)
 
 terminal_classes: set[type[Exception]] = set()  # from pawl.terminal_errors
 
@@ -25,6 +33,25 @@ def terminal_cause(error: BaseException, depth: int = 0) -> BaseException | None
         return error
     cause = terminal_cause(error.__cause__, depth + 1) if error.__cause__ and depth < _MAX_CAUSES else None
     return error if cause is None and isinstance(error, tuple(terminal_classes)) else cause
+
+
+def is_bug(error: BaseException | None, classes: tuple[type[Exception], ...]) -> bool:
+    """Reports whether an error has one of the classes, and is not the result of a decision or a time limit."""
+    if not isinstance(error, classes) or isinstance(error, Dropped | TimeoutError):
+        return False
+    cause = terminal_cause(error)
+    return cause is None or isinstance(cause, Defect)
+
+
+def cleanup_calls(error: BaseException) -> list[Record]:
+    """Returns the effects that were sent because of an error, or because of a bug that led to it."""
+    records: list[Record] = []
+    errors = [error]
+    for current in errors:
+        records += vars(current).get(CLEANUP_CALLS, ())
+        related = [current.__context__, *(current.exceptions if isinstance(current, BaseExceptionGroup) else ())]
+        errors += [e for e in related if e is not None and e not in errors and not isinstance(e, CallError)]
+    return [record for record in records if record.id or record.entry]
 
 
 def link_to_batch(error: BaseException, batch: Fork) -> None:

@@ -18,11 +18,11 @@ from pawl._replay.branches import Branch, CodeSampler, Stop
 from pawl._replay.defaults import decode_input
 from pawl._replay.entity_state import ENTITY_RECORD, EntityState, split_key
 from pawl._replay.entity_version import FIRST_VERSION, StateVersion
-from pawl._replay.failures import Continue, failed_calls, terminal_cause
-from pawl._replay.machine import CLEANUP_CALLS, Machine
+from pawl._replay.failures import Continue, cleanup_calls, failed_calls, terminal_cause
+from pawl._replay.machine import Machine
 from pawl._replay.matcher import Declares, Matcher
 from pawl._replay.outbox import Ending
-from pawl._replay.records import CANCELED, COMPLETED, KEYED, RULES, RULES_0_3, Promise, Record
+from pawl._replay.records import CANCELED, COMPLETED, KEYED, RULES, RULES_0_3, Promise
 from pawl._replay.settling import finish_effects, refuse_unfinished_work, settle
 from pawl._threads import log
 from pawl._tracing import NO_TRACE, TraceContext, attach_trace
@@ -110,6 +110,7 @@ class Invocation:
         self.guards: dict[str, bool] = {}
         self.adapters: dict[object, Any] = {}  # the state of each agent adapter in this run
         self.unread: dict[Promise, None] = {}  # spawned branches whose exception nobody has received
+        self.continues = False  # The code has called continue_with.
         self.quiet = False  # Discard all log records.
         self.logs_replay = False  # Keep the log records of code that has run before.
         self.context = NO_CONTEXT
@@ -208,6 +209,8 @@ class Invocation:
             return Ending("canceled")
         if machine.forward_only:
             refuse_unfinished_work(branch)
+        if not continues:
+            self._refuse_caught_continue(branch)
         if continues:
             machine.abandoned.before_continue(machine)
             if machine.strict and machine._repeats.unanswered and not machine.forward_only:
@@ -221,11 +224,12 @@ class Invocation:
         if isinstance(cause, Continue):
             return await self._succeed(branch, Ending("continue", cause.args[0], compensations=self.code.on_continue))
         if not self.machine.forced:
-            cleanup = self._cleanup_calls(error)
+            cleanup = cleanup_calls(error)
             if self._is_bug(cause, bool(cleanup)):
-                self.machine.outbox.extend(CallNote(ref=record.ref, kind=CallNote.CLEANUP) for record in cleanup)
-                reason = f"the function raised an exception that is not terminal: {explain(error)}"
-                self.machine.abort(branch, reason, error=error)
+                self.machine.stall_on_bug("the function raised an exception that is not terminal", error)
+                branch.quit()
+            if not isinstance(cause, CallError):  # A call in a finally block may fail after continue_with.
+                self._refuse_caught_continue(branch)
             if isinstance(cause, BadSignal) and not cleanup:
                 self._reject(branch, cause)
         if cause is None or isinstance(cause, Canceled):
@@ -240,6 +244,14 @@ class Invocation:
             ending.cause, *others = dict.fromkeys([*causes, *self._unread_failures()])
             ending.unhandled = tuple(others[:_MAX_UNHANDLED])
         return ending
+
+    def _refuse_caught_continue(self, branch: Branch) -> None:
+        if self.continues and self.machine.forward_only:
+            self.machine.abort(
+                branch,
+                "the function called pawl.continue_with, but ends without starting the next round; "
+                "do not catch its exception, and read the result of a branch that calls it",
+            )
 
     def _is_bug(self, cause: BaseException | None, ran_cleanup: bool) -> bool:
         machine = self.machine
@@ -256,16 +268,6 @@ class Invocation:
         for record, promise in self.machine.unread.items():
             if record.outcome not in (COMPLETED, CANCELED) and not _is_given_up(promise):
                 yield record.ref
-
-    def _cleanup_calls(self, error: BaseException) -> list[Record]:
-        """Returns the effects that were sent because of an error, or because of a bug that led to it."""
-        records: list[Record] = []
-        errors = [error]
-        for current in errors:
-            records += vars(current).get(CLEANUP_CALLS, ())
-            related = [current.__context__, *(current.exceptions if isinstance(current, BaseExceptionGroup) else ())]
-            errors += [e for e in related if e is not None and e not in errors and not isinstance(e, CallError)]
-        return [record for record in records if record.id or record.entry]
 
     def _reject(self, branch: Branch, error: BadSignal) -> NoReturn:
         note = CallNote(ref=error._ref, kind=CallNote.REJECTED_SIGNAL, reason=shorten(str(error)))

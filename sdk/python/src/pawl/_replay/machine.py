@@ -10,12 +10,21 @@ from heapq import heappop, heappush
 from typing import NoReturn
 
 from pawl._errors import CallError, Canceled
+from pawl._payload import explain
 from pawl._replay.abandoned import AbandonedWaits
 from pawl._replay.arrivals import Arrivals
 from pawl._replay.batch import NO_SCHEDULE, Schedule
 from pawl._replay.branches import Body, Branch, CodeSampler, InlineBranch, Runnable, ThreadBranch, start_turn
 from pawl._replay.event_loop import EventLoop, TaskBranch
-from pawl._replay.failures import link_to_batch, terminal_cause
+from pawl._replay.failures import (
+    BRANCH_BUGS,
+    CLEANUP_CALLS,
+    PROGRAMMING_ERRORS,
+    cleanup_calls,
+    is_bug,
+    link_to_batch,
+    terminal_cause,
+)
 from pawl._replay.journal import Journal
 from pawl._replay.matcher import Matcher
 from pawl._replay.outbox import Ending, Queue, before_stall, newest_first
@@ -56,10 +65,9 @@ _MAX_RECORDS = 1_000_000
 _MAX_EVICTIONS = 100
 # Replaces the promise of a record, so that the two do not form a cycle that only the garbage collector frees.
 _DELIVERED = Promise()
-# The attribute of an exception that lists the effects which were called while it was in flight.
-CLEANUP_CALLS = "_pawl_cleanup_calls"
 # The end of a stall reason that does not apply to a forward-only execution.
 _RERUN_ADVICE = re.compile(r", or (terminate the execution and )?rerun [a-z ]+$")
+_HANDLES_BUG = "the function makes a call in an except, finally or with block while it handles a programming error"
 
 
 class Machine:
@@ -208,6 +216,17 @@ class Machine:
             reason = _RERUN_ADVICE.sub("", reason) if self.forward_only else reason
             self.fault, self.mismatch, self.fault_error, self.stopping = reason, mismatch, error, True
 
+    def stall_on_bug(self, problem: str, error: BaseException) -> None:
+        """Stalls because of an exception, and reports the effects that ran while it was handled."""
+        if not self.stopping:
+            self.outbox.extend(CallNote(ref=record.ref, kind=CallNote.CLEANUP) for record in cleanup_calls(error))
+            self.stall(f"{problem}: {explain(error)}", error=error)
+
+    def check_error(self, error: BaseException | None, classes: tuple[type[Exception], ...], problem: str) -> None:
+        """Stalls a forward-only execution if an error is a bug, before any other code can react to it."""
+        if error is not None and self.forward_only and not self.forced and is_bug(error, classes):
+            self.stall_on_bug(problem, error)
+
     def refuse_to_guess(self, reason: str) -> None:
         """Stalls until other code is deployed. Unlike other mismatches, it still sends the queued registrations."""
         self._ambiguous |= not self.stopping
@@ -300,7 +319,9 @@ class Machine:
         """Makes a call, or finds its record. The promise of an instant call has already ended."""
         instant, error = call.kind in INSTANT, sys.exception()
         if not instant:
-            if branch.must_stop():
+            if error is not None:
+                self.check_error(error, PROGRAMMING_ERRORS, _HANDLES_BUG)
+            if self.stopping or branch.must_stop():
                 branch.quit()
             if self._deferred_cancellation is not None:
                 raise self.observe(self._deferred_cancellation)
@@ -453,6 +474,7 @@ class Machine:
         self.branches[branch] = None
         branch.scope = branch.promise.scope = scope or (Scope() if parent is None else parent.fork().branch())
         if parent is not None:
+            self.check_error(sys.exception(), PROGRAMMING_ERRORS, _HANDLES_BUG)
             branch.promise.opens_scope = self.matcher.skipped.track(branch.scope) is not parent.scope
             branch.doomed, branch.winding_down = parent.doomed, parent.winding_down
             branch.shields, branch.cancellations_seen = parent.shields, parent.cancellations_seen
@@ -462,6 +484,7 @@ class Machine:
         """Ends the promise of a branch. Its owner inherits its open calls and branches."""
         self.branches.pop(branch, None)
         branch.release()
+        self.check_error(branch.promise.error, BRANCH_BUGS, "a branch raised an exception that is not terminal")
         if self.stopping:
             return
         if isinstance(error := branch.promise.error, Canceled) and error._of_effect and not branch.promise.lost:
