@@ -2007,6 +2007,9 @@ const BuildRegistered = build.BuildRegistered
 // BuildState is [build.BuildState].
 type BuildState = build.BuildState
 
+// CodeOptions is [build.CodeOptions].
+type CodeOptions = build.CodeOptions
+
 // DrainCheck is [build.DrainCheck].
 type DrainCheck = build.DrainCheck
 
@@ -2015,6 +2018,9 @@ const DrainWarning = build.DrainWarning
 
 // MoveRefusal is [build.MoveRefusal].
 func MoveRefusal(id types.ExecID) string { return build.MoveRefusal(id) }
+
+// OpenCounts is [build.OpenCounts].
+type OpenCounts = build.OpenCounts
 
 // ExecutionInfo is [render.ExecutionInfo].
 type ExecutionInfo = render.ExecutionInfo

@@ -56,6 +56,8 @@ var (
 
 	BuildShare      = figure(Gauge, "pawl_build_share_percent", "Percentage of the application's new executions that the build receives.", "build")
 	BuildExecutions = figure(Gauge, "pawl_build_open_executions", "Open executions that are pinned to the build.", "build")
+	BuildStalled    = figure(Gauge, "pawl_build_stalled_executions", "Open executions of the build that are stalled, and have no parked call.", "build")
+	BuildParked     = figure(Gauge, "pawl_build_parked_executions", "Open executions of the build that have a parked call.", "build")
 	BuildTasks      = figure(Gauge, "pawl_build_open_tasks", "Open tasks in the build's queues.", "build")
 	BuildWorkers    = figure(Gauge, "pawl_build_workers", "Connected workers of the build.", "build")
 	BuildUnserved   = figure(Gauge, "pawl_build_unserved_queues", "Functions and steps of the build that no connected worker serves.", "build")

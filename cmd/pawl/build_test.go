@@ -107,12 +107,12 @@ func TestBuildMistakesNameTheNextCommand(t *testing.T) {
 	for _, command := range []string{"build promote", "build wait", "build delete", "execution start f --build", "execution start f --dry-run --build"} {
 		d.want(cli.ExitNotFound, command+" shop/typo", "pawl build list")
 	}
-	d.want(cli.ExitRefused, "build promote shop/a", "PAWL_BUILD=shop/a", "pawl build promote shop/a --force")
+	d.want(cli.ExitRefused, "build promote shop/a", "PAWL_BUILD=shop/a", "pawl build promote shop/a --skip-worker-check")
 	d.want(cli.ExitRefused, "build promote a", "APPLICATION/ID", "pawl build list")
 	d.want(cli.ExitRefused, "build wait a", "APPLICATION/ID")
 	d.want(cli.ExitNotFound, "build wait typo/none", "has no builds")
 	d.want(0, "build promote shop/a --force")
-	d.want(cli.ExitRefused, "build promote shop/b --percent 5", "pawl build promote shop/b --percent 5 --force")
+	d.want(cli.ExitRefused, "build promote shop/b --percent 5", "pawl build promote shop/b --percent 5 --skip-worker-check")
 	d.document("execution start f")
 	d.want(0, "execution why $executionId", "PAWL_BUILD=shop/a")
 	if r := inProcess(t.Context(), "doctor", "-o", "json"); !strings.Contains(r.out, "build shop/a has 1 open execution") {

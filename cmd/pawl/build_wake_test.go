@@ -43,8 +43,9 @@ func TestServerlessMistakesNameTheNextCommand(t *testing.T) {
 	d.want(0, "build promote shop/b")
 	endpoint.Close()
 	d.want(cli.ExitRefused, wake, "no response", "pawl "+wake+" --max 3")
-	d.want(cli.ExitRefused, "build promote shop/a", "no response", "pawl build promote shop/a --force")
-	d.want(cli.ExitRefused, "build promote shop/a --percent 5 --dry-run", "--percent 5 --force")
+	d.want(cli.ExitRefused, "build promote shop/a", "no response", "pawl build promote shop/a --skip-worker-check")
+	d.want(cli.ExitRefused, "build promote shop/a --percent 5 --dry-run", "--percent 5 --skip-worker-check")
+	d.want(0, "build promote shop/a --skip-worker-check --dry-run")
 	d.want(0, "build promote shop/a --force")
 
 	d.want(0, "integration delete shop")

@@ -89,7 +89,7 @@ test('a canary is compared, promoted, rolled back, repaired and deleted', async 
   await button(row(page, bad), 'Promote').click()
   await expect(dialog.getByRole('alert')).toContainText('has no worker')
   await expect(button(dialog, 'Promote')).toBeDisabled()
-  await dialog.getByLabel('Force').check()
+  await dialog.getByLabel(/^Skip the worker check/).check()
   await expect(button(dialog, 'Promote')).toBeEnabled()
   await button(dialog, 'Close').click()
   await button(page, 'Drain').click()
@@ -185,4 +185,45 @@ test('a rollback that removes code in use can be forced, and shows its blockers'
   await dialog.getByLabel('Force').check()
   await button(dialog, 'Roll back').click()
   await expect(page.locator('.builds')).toContainText(/post\/2 has code that is still in use.*yearly/)
+})
+
+test('a canary that stalls looks broken, and its step options can be read', async ({ page, pawl }) => {
+  const [good, bad] = ['shop/a1', 'shop/b2']
+  await Promise.all([deploy(pawl, good), deploy(pawl, bad)])
+  await pawl.call('Build.Promote', { name: good })
+  await pawl.call('Build.Promote', { name: bad, percent: 20 })
+  for (const [build, cents] of [
+    [good, 1],
+    [bad, 1],
+    [bad, -1],
+    [bad, -1],
+    [bad, -1],
+  ] as const)
+    await pawl.call('Execution.Start', { name: 'checkout', build, input: JSON.stringify({ cents }) })
+
+  await page.goto('/deployments/shop')
+  const canary = page.getByRole('group', { name: 'Canary' })
+  await expect(canary).toContainText(/0 failed of 1.*75%3 stalled, 0 parked of 4/)
+  await expect(page.getByRole('alert')).toContainText(`${bad} is less healthy`)
+  await expect(row(page, bad)).toContainText('3 stalled')
+  expect(await accessibilityProblems(page)).toEqual([])
+  await button(row(page, bad), 'Promote').click()
+  const dialog = page.getByRole('dialog')
+  await expect(dialog).toContainText('problems in 3 of 4 executions (3 stalled)')
+  await button(dialog, 'Close').click()
+  await link(canary, '3 stalled').click()
+  await expect(row(page, 'checkout')).toHaveCount(3)
+
+  await page.goto('/task-types/charge')
+  await expect(page.locator('main')).toContainText(/come from the code of build shop\/a1.*No retries/)
+})
+
+test('a canary of a service of steps shows that it gets no remote step calls', async ({ page, pawl }) => {
+  for (const name of ['mail/1', 'mail/2']) await pawl.call('Build.Register', { name, steps: [{ name: 'notify' }] })
+  await pawl.call('Build.Promote', { name: 'mail/1', skipWorkerCheck: true })
+  await pawl.call('Build.Promote', { name: 'mail/2', percent: 90, skipWorkerCheck: true })
+  await page.goto('/deployments/mail')
+  await expect(row(page, 'mail/2')).toContainText('90%No remote calls')
+  await button(row(page, 'mail/2'), 'Set share').click()
+  await expect(page.getByRole('dialog')).toContainText('a canary gets no remote step calls')
 })

@@ -1,4 +1,4 @@
-"""The application that deployments.test.ts deploys. The build shop/4f2a fails for large amounts."""
+"""The application that deployments.test.ts deploys. shop/4f2a fails for large amounts, and negative ones stall."""
 
 import os
 
@@ -15,6 +15,8 @@ def charge(cents: int) -> None:
 
 @pawl.function
 def checkout(cents: int, parcels: int = 0) -> None:
+    if cents < 0:
+        raise ValueError("a bug")
     charge(cents)
     if parcels:
         shipped.wait()

@@ -68,7 +68,7 @@ func TypeOfTask(s *state.State, t *state.Task, n *def.Node) *def.TaskType {
 	if !queued || q.Build == "" {
 		return s.TypeOf(n)
 	}
-	if _, r := s.CurrentRevision(state.DocumentTaskType, n.Name); r.Source.Size() > 0 && !r.InCode {
+	if HasTaskTypeDocument(s, n.Name) {
 		return s.TypeOf(n)
 	}
 	if x, _ := CodeOf(s, q.Build).Step(n.Name); x.Options != nil {

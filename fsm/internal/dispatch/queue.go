@@ -45,6 +45,7 @@ func QueueFor(s *state.State, e *state.Execution, t *state.Task, n *def.Node, tt
 			return intern(name, servedBy)
 		}
 	}
+	build.RecordOutsideCall(s, e, buildName)
 	return intern(build.QueueName(buildName, "", command.Join(base, suffix)), buildName)
 }
 

@@ -19,6 +19,7 @@ type Build struct {
 	Bytes                uint64       // the size of its declarations
 	Waker                command.BuildWaker
 	Total, Recent        BuildOutcomes
+	HasOutsideCalls      bool     // it has received a task from outside its application
 	Omitted              []string // for NoBuild, the most recent command.PromoteBuild.Omitted that was not empty
 }
 
@@ -34,6 +35,7 @@ func buildFields(f *store.Codec, name *string, b *Build) {
 	store.Each(f, 9, &b.Omitted, store.Str)
 	b.Total.fieldsFrom(f, 10)
 	b.Recent.fieldsFrom(f, 20)
+	f.Flag(310, &b.HasOutsideCalls)
 }
 
 // BuildOutcomes counts the functions and jobs that have ended on a build. A retried execution counts each time.

@@ -32,6 +32,32 @@ func (v View) Build(name string) (build.BuildInfo, *command.Rejection) {
 	return build.Describe(StateOf(v), name)
 }
 
+// BuildHealth counts the open, stalled and parked executions of a build.
+//
+//go:noinline
+func (v View) BuildHealth(name string) build.BuildHealth { return build.Health(StateOf(v), name) }
+
+// MissesOutsideCalls reports whether a build would miss work as a canary, because outside calls stay on the current
+// build. That applies if the build has only steps, or if the current build has received an outside call.
+//
+//go:noinline
+func (v View) MissesOutsideCalls(name string) bool { return build.MissesOutsideCalls(StateOf(v), name) }
+
+// DeclaredOptions returns the options of a step in all code that may still run it. The code that receives the step's
+// outside calls comes first, followed by workers without a build, current builds and canaries.
+//
+//go:noinline
+func (v View) DeclaredOptions(step string) []build.CodeOptions {
+	return build.DeclaredOptions(StateOf(v), step)
+}
+
+// HasTaskTypeDocument reports whether a task type from a document replaces the options in the code of a step.
+//
+//go:noinline
+func (v View) HasTaskTypeDocument(step string) bool {
+	return build.HasTaskTypeDocument(StateOf(v), step)
+}
+
 // BuildDeclarations returns the functions and steps of a build, ordered by name. They are read only.
 func (v View) BuildDeclarations(name string) (*command.RegisterBuild, bool) {
 	code, ok := StateOf(v).BuildCode.Get(name)
@@ -151,4 +177,10 @@ func (v View) ReplayFailure(job types.ExecID) string {
 		return t.Reason
 	}
 	return ""
+}
+
+// ReplayWasNotLeased reports whether a replay job is known to have reached no worker.
+func (v View) ReplayWasNotLeased(job types.ExecID) bool {
+	t, ok := StateOf(v).FindTask(types.TaskID{Exec: job, Serial: 1})
+	return ok && t.Polls == 0
 }

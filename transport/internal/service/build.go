@@ -126,8 +126,9 @@ func wireBuild(v fsm.View, b *fsm.BuildInfo, workers queueWorkers) *apiv1.Build 
 		Name: b.Name, Application: b.Application, Status: buildStatuses[b.State], Percent: int32(b.Percent),
 		Created: wire.Timestamp(b.Registered), Promoted: wire.Timestamp(b.Promoted), Drained: b.Drained, Previous: b.Previous,
 		OpenExecutions: int64(b.Executions), OpenTasks: int64(b.Ready + b.Delayed + b.Leased), Unassigned: int64(b.Unassigned),
-		Total: wireOutcomes(b.Total), Recent: wireOutcomes(b.Recent), RecentSince: wire.Timestamp(b.RecentSince),
+		RecentSince: wire.Timestamp(b.RecentSince),
 	}
+	addHealth(v, b, m)
 	if c, ok := v.BuildDeclarations(b.Name); ok {
 		m.Functions, m.Steps = gate.DeclaredNames(c)
 	}
@@ -158,13 +159,6 @@ func plainWorkers(v fsm.View, b *fsm.BuildInfo, workers queueWorkers) (names, un
 		}
 	}
 	return names, unserved
-}
-
-func wireOutcomes(o fsm.BuildOutcomes) *apiv1.BuildOutcomes {
-	return &apiv1.BuildOutcomes{
-		Completed: int64(o.Completed), Failed: int64(o.Failed), Terminated: int64(o.Terminated),
-		FailureRate: float64(o.Failed) / float64(max(1, o.Completed+o.Failed)), MeanDurationMillis: int64(o.Duration) / int64(max(1, o.Completed)),
-	}
 }
 
 // defaultReplaySeconds allows for the cold start of a serverless worker, and for a long history.
@@ -231,7 +225,7 @@ func (b *builds) Replay(ctx context.Context, req *apiv1.ReplayOnBuildRequest) (*
 	case check.Rejection != nil:
 		item.Status, item.Reason = apiv1.DrainItem_REFUSED, check.Rejection.Message
 	case check.NeedsReplay:
-		if item.Status, item.Reason, err = b.replay(ctx, start, check.Digest); err != nil {
+		if err = b.replay(ctx, start, check.Digest, item); err != nil {
 			return nil, wire.ChangeError(b.node.LogInternal(err))
 		}
 	}
@@ -242,36 +236,38 @@ func (b *builds) Replay(ctx context.Context, req *apiv1.ReplayOnBuildRequest) (*
 	return &apiv1.ReplayOnBuildResponse{Item: item}, nil
 }
 
-// replay runs a replay job. Its result is valid only if the execution still has the digest afterwards.
-func (b *builds) replay(ctx context.Context, start *fsm.StartReplay, digest string) (_ apiv1.DrainItem_Status, reason string, _ error) {
-	const changed = "the execution changed during the replay"
+// replay runs a replay job, and stores its result in item. The result is valid only if the execution still has the digest afterwards.
+func (b *builds) replay(ctx context.Context, start *fsm.StartReplay, digest string, item *apiv1.DrainItem) error {
+	item.Status, item.Reason = apiv1.DrainItem_ACTIVE, "the execution changed during the replay"
 	out, err := b.node.Propose(ctx, node.ByConnect, gate.Proposal{Body: start})
 	if err != nil || out.Result.Ignored {
-		return apiv1.DrainItem_ACTIVE, changed, err
+		return err
 	}
 	wait, cancel := context.WithTimeout(ctx, time.Duration(start.Seconds)*time.Second)
 	defer cancel()
 	job, at, err := b.node.Ended(wait, out.Result.Exec)
 	if err != nil && wire.Describe(err).Code != fsm.NotFound { // A node that lags can miss the job.
-		return 0, "", err
+		return err
 	}
 	v, err := b.node.Waiters.ViewAt(ctx, max(at.Index, out.Position.Index))
 	var result struct{ Difference *string }
 	switch {
 	case err != nil:
-		return 0, "", err
+		return err
 	case b.node.IsDraining():
-		return 0, "", wire.ErrDraining
-	case v.CheckDrain(start.Exec, start.Build).Digest != digest:
-		return apiv1.DrainItem_ACTIVE, changed, nil
+		return wire.ErrDraining
+	case v.CheckDrain(start.Exec, start.Build).Digest != digest: // The item stays active.
 	case job.Status == fsm.Failed:
-		return apiv1.DrainItem_UNCHECKED, "the replay failed: " + v.ReplayFailure(job.ID), nil
+		item.Status, item.Reason = apiv1.DrainItem_UNCHECKED, "the replay failed: "+v.ReplayFailure(job.ID)
 	case job.Status != fsm.Completed, json.Unmarshal(job.Output, &result) != nil, result.Difference == nil:
-		return apiv1.DrainItem_UNCHECKED, fmt.Sprintf("no worker finished the replay within %ds", start.Seconds), nil
+		item.Status, item.Reason = apiv1.DrainItem_UNCHECKED, fmt.Sprintf("no worker finished the replay within %ds", start.Seconds)
+		item.NotStarted = v.ReplayWasNotLeased(out.Result.Exec)
 	case *result.Difference != "":
-		return apiv1.DrainItem_DIFFERENT, *result.Difference, nil
+		item.Status, item.Reason = apiv1.DrainItem_DIFFERENT, *result.Difference
+	default:
+		item.Status, item.Reason = apiv1.DrainItem_MOVABLE, ""
 	}
-	return apiv1.DrainItem_MOVABLE, "", nil
+	return nil
 }
 
 // BuildMetrics omits drained builds, so that the number of series does not grow with each deployment.
@@ -289,6 +285,8 @@ func BuildMetrics(n *node.Node) (all []meter.Sample) {
 		all = append(all,
 			meter.BuildShare.Is(float64(b.Percent), b.Name),
 			meter.BuildExecutions.Is(float64(b.OpenExecutions), b.Name),
+			meter.BuildStalled.Is(float64(b.Total.Stalled), b.Name),
+			meter.BuildParked.Is(float64(b.Total.Parked), b.Name),
 			meter.BuildTasks.Is(float64(b.OpenTasks), b.Name),
 			meter.BuildWorkers.Is(float64(len(b.Workers)), b.Name),
 			meter.BuildUnserved.Is(float64(len(b.Unserved)), b.Name),

@@ -28,7 +28,8 @@ func (b *builds) Promote(ctx context.Context, req *apiv1.PromoteBuildRequest) (*
 		}
 		c.Percent = uint32(*req.Percent)
 	}
-	if !req.Force { // A probe can take seconds, so the other checks read State after it.
+	checksWorkers := !req.Force && !req.SkipWorkerCheck
+	if checksWorkers { // A probe can take seconds, so the other checks read State after it.
 		if err := b.checkPromotedEndpoint(ctx, c, req.DryRun); err != nil {
 			return nil, err
 		}
@@ -45,7 +46,7 @@ func (b *builds) Promote(ctx context.Context, req *apiv1.PromoteBuildRequest) (*
 	res := &apiv1.PromoteBuildResponse{Build: wireBuild(before, &info, workers)}
 	lacksWorkers := len(res.Build.Unserved) > 0 || isNoBuild(req.Name) && len(res.Build.Workers) == 0
 	// A request that does not raise the share needs no check. It may be the repeat of one that was applied.
-	if !req.Force && int(c.Percent) > info.Percent && lacksWorkers {
+	if checksWorkers && int(c.Percent) > info.Percent && lacksWorkers {
 		return nil, wire.ChangeError(missingWorkers(res.Build, c, workers.unreached))
 	}
 	if c.Percent > 0 && !isNoBuild(c.Build) {
@@ -57,6 +58,7 @@ func (b *builds) Promote(ctx context.Context, req *apiv1.PromoteBuildRequest) (*
 		}
 		res.Warnings = append(res.Warnings, foreignStepWarnings(before, c)...)
 	}
+	res.Warnings = append(canaryWarnings(before, res.Build, c.Percent), res.Warnings...)
 	out, err := b.change(ctx, req.RequestId, req.DryRun, c)
 	if err != nil {
 		return nil, err
@@ -81,7 +83,7 @@ func missingWorkers(b *apiv1.Build, c *fsm.PromoteBuild, unreached []string) *fs
 		setting = "without PAWL_BUILD"
 	}
 	return &fsm.Rejection{Code: fsm.Conflict, Message: fmt.Sprintf(
-		"build %s %s, so its executions would wait; start a worker %s and try again, or run `%s --force`", b.Name, problem, setting, command)}
+		"build %s %s, so its executions would wait; start a worker %s and try again; if its workers scale to zero, run `%s --skip-worker-check`", b.Name, problem, setting, command)}
 }
 
 func promoteCommandLine(c *fsm.PromoteBuild) string {

@@ -179,7 +179,7 @@ func (b *builds) checkPromotedEndpoint(ctx context.Context, c *fsm.PromoteBuild,
 	}
 	if err := b.probe(ctx, v, c.Build, info.Waker.Sink); err != nil {
 		return wire.ChangeError(&fsm.Rejection{Code: fsm.Conflict, Message: wire.ValidText(fmt.Sprintf(
-			"cannot wake %s, so its executions could wait: %v; fix the cause and try again, or run `%s --force`", c.Build, err, promoteCommandLine(c)))})
+			"cannot wake %s, so its executions could wait: %v; fix the cause and try again, or run `%s --skip-worker-check`", c.Build, err, promoteCommandLine(c)))})
 	}
 	if !dryRun {
 		_ = b.node.Deps.Wakers.Reset(ctx, c.Build) // This fails during a failover, and a new leader has no backoff.

@@ -110,6 +110,8 @@ func (d *definitions) Validate(ctx context.Context, req *apiv1.ValidateDefinitio
 		resp.Warnings = wireProblems(registrationWarnings(d.node, source))
 	} else if problems, err = d.judgeType(ctx, source); err != nil {
 		return nil, wire.ReadError(err)
+	} else if v, _ := d.node.Gate.Stale(); len(problems) == 0 {
+		resp.Warnings = replacedOptionWarnings(v, o.Name, source)
 	}
 	resp.Problems = wireProblems(problems)
 	return resp, nil
@@ -184,20 +186,6 @@ func (d *definitions) Delete(ctx context.Context, req *apiv1.DeleteDefinitionReq
 	return &apiv1.DeleteDefinitionResponse{Position: at}, err
 }
 
-// GetTaskType returns one task type.
-func (d *definitions) GetTaskType(ctx context.Context, req *apiv1.GetTaskTypeRequest) (*apiv1.GetTaskTypeResponse, error) {
-	t, at, err := named(ctx, d.node, req.Read, "task type", req.Name, func(v fsm.View, name string) (*apiv1.TaskType, bool) {
-		info, ok := v.TaskType(name)
-		t := taskType(v, &info)
-		t.Source = wire.Text(info.Source)
-		return t, ok
-	})
-	if err != nil {
-		return nil, err
-	}
-	return &apiv1.GetTaskTypeResponse{TaskType: t, Position: at}, nil
-}
-
 func taskType(v fsm.View, t *fsm.TaskTypeInfo) *apiv1.TaskType {
 	m := &apiv1.TaskType{Name: t.Name, Created: wire.Timestamp(t.Created), Updated: wire.Timestamp(t.Updated)}
 	if v.Version() >= fsm.DocumentsHaveRevisions {
@@ -244,6 +232,7 @@ func (d *definitions) Apply(ctx context.Context, req *apiv1.ApplyDefinitionReque
 	}
 	id := req.RequestId
 	var skipped []string
+	var replaced []*apiv1.Problem
 	for _, shape := range applyOrder {
 		for _, doc := range byShape[shape] {
 			if id != "" { // each change needs its own id, which must be the same when the call is retried
@@ -254,10 +243,15 @@ func (d *definitions) Apply(ctx context.Context, req *apiv1.ApplyDefinitionReque
 			if err != nil {
 				return nil, err
 			}
-			skipped = append(skipped, resp.SkippedDocuments...)
+			if skipped = append(skipped, resp.SkippedDocuments...); shape == def.ShapeTaskType {
+				for _, w := range resp.Warnings {
+					replaced = append(replaced, &apiv1.Problem{Path: w.Path, Message: "in task type " + resp.Name + ", " + w.Message})
+				}
+				resp.Warnings = nil
+			}
 		}
 	}
-	resp.SkippedDocuments = skipped
+	resp.SkippedDocuments, resp.Warnings = skipped, append(resp.Warnings, replaced...)
 	return resp, nil
 }
 

@@ -45,6 +45,7 @@ type edited struct {
 	revision           int32
 	unchanged, skipped bool
 	preview            *apiv1.ChangePreview // only after a dry run
+	warnings           []*apiv1.Problem
 }
 
 // editRequest is implemented by the requests that delete or restore a document.
@@ -69,7 +70,7 @@ func (d *definitions) applyRevision(ctx context.Context, kind fsm.DocumentKind, 
 		return nil, err
 	}
 	resp := &apiv1.ApplyDefinitionResponse{Name: name, Kind: apiv1.DefinitionKind_TASK_TYPE, Position: out.position,
-		Revision: out.revision, Unchanged: out.unchanged, Skipped: out.skipped, Preview: out.preview}
+		Revision: out.revision, Unchanged: out.unchanged, Skipped: out.skipped, Preview: out.preview, Warnings: out.warnings}
 	if kind == fsm.DocumentPolicy {
 		resp.Kind = apiv1.DefinitionKind_POLICY
 	}
@@ -130,7 +131,7 @@ func (d *definitions) Rollback(ctx context.Context, req *apiv1.RollbackDefinitio
 			err = wire.ChangeError(&fsm.Rejection{Code: fsm.Conflict, Message: fmt.Sprintf("%s %q is at revision %d, not %d", kind, req.Name, out.revision, req.IfRevision)})
 		}
 	}
-	return &apiv1.RollbackDefinitionResponse{Position: out.position, Revision: out.revision, Unchanged: out.unchanged, Preview: out.preview}, err
+	return &apiv1.RollbackDefinitionResponse{Position: out.position, Revision: out.revision, Unchanged: out.unchanged, Preview: out.preview, Warnings: out.warnings}, err
 }
 
 func isNotFound(err error) bool { return connect.CodeOf(err) == connect.CodeNotFound }
@@ -168,6 +169,16 @@ func currentRevision(v fsm.View, kind fsm.DocumentKind, name string) fsm.Revisio
 
 // revise makes or previews an edit. Its errors are ready for the client.
 func revise(ctx context.Context, n *node.Node, e edit) (edited, error) {
+	out, err := submit(ctx, n, e)
+	if err == nil && e.kind == fsm.DocumentTaskType && e.source != nil && !out.skipped && !out.unchanged {
+		v, _ := n.Gate.Stale()
+		out.warnings = replacedOptionWarnings(v, e.name, e.source)
+	}
+	return out, err
+}
+
+// submit proposes or previews the command of an edit.
+func submit(ctx context.Context, n *node.Node, e edit) (edited, error) {
 	change, err := changeOf(ctx, n, &e)
 	if err != nil {
 		return edited{}, err

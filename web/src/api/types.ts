@@ -229,7 +229,7 @@ export interface ListBuildExecutionsRequest { name?: string; after?: string; }
 export interface ListBuildExecutionsResponse { executions?: DrainItem[]; next?: string; }
 export interface ReplayOnBuildRequest { executionId?: string; target?: string; timeoutSeconds?: number; }
 export interface ReplayOnBuildResponse { item?: DrainItem; }
-export interface DrainItem { executionId?: string; definition?: string; status?: DrainItemStatus; reason?: string; digest?: string; parentId?: string; }
+export interface DrainItem { executionId?: string; definition?: string; status?: DrainItemStatus; reason?: string; digest?: string; parentId?: string; notStarted?: boolean; }
 export type DrainItemStatus = 'STATUS_UNSPECIFIED' | 'MOVABLE' | 'MOVED' | 'DIFFERENT' | 'REFUSED' | 'ACTIVE' | 'UNCHECKED'
 export interface DrainPlan { build?: string; target?: string; digest?: string; warning?: string; executions?: DrainItem[]; incomplete?: boolean; }
 export interface BranchLevel { id?: number; openedAfter?: number; item?: number; items?: number; startedAfter?: number; }
@@ -282,12 +282,12 @@ export interface ReadReport { from?: number; aboveEntry?: number; protocol?: num
 export interface Waker { sink?: string; max?: number; statusUnknown?: boolean; invocations?: number; problem?: string; retryAt?: string; }
 export interface SetWakerRequest { name?: string; sink?: string; max?: number; requestId?: string; dryRun?: boolean; }
 export interface SetWakerResponse { position?: string; }
-export interface Build { name?: string; application?: string; status?: BuildStatus; percent?: number; created?: string; promoted?: string; openExecutions?: string; openTasks?: string; workers?: string[]; functions?: string[]; steps?: string[]; unserved?: string[]; total?: BuildOutcomes; recent?: BuildOutcomes; recentSince?: string; drained?: boolean; previous?: boolean; unassigned?: string; blockers?: string[]; waker?: Waker; }
+export interface Build { name?: string; application?: string; status?: BuildStatus; percent?: number; created?: string; promoted?: string; openExecutions?: string; openTasks?: string; workers?: string[]; functions?: string[]; steps?: string[]; unserved?: string[]; total?: BuildOutcomes; recent?: BuildOutcomes; recentSince?: string; drained?: boolean; previous?: boolean; unassigned?: string; blockers?: string[]; waker?: Waker; unhealthy?: boolean; missesOutsideCalls?: boolean; stallsTruncated?: boolean; }
 export type BuildStatus = 'STATUS_UNSPECIFIED' | 'REGISTERED' | 'CANARY' | 'CURRENT' | 'DRAINING' | 'DRAINED'
-export interface BuildOutcomes { completed?: string; failed?: string; terminated?: string; failureRate?: number; meanDurationMillis?: string; }
+export interface BuildOutcomes { completed?: string; failed?: string; terminated?: string; failureRate?: number; meanDurationMillis?: string; open?: string; stalled?: string; parked?: string; }
 export interface RegisterBuildRequest { name?: string; functions?: RegisterFunctionRequest[]; steps?: StepDefaults[]; domainSteps?: string[]; }
 export interface RegisterBuildResponse { status?: BuildStatus; warnings?: string[]; position?: string; }
-export interface PromoteBuildRequest { name?: string; percent?: number; force?: boolean; take?: boolean; requestId?: string; dryRun?: boolean; }
+export interface PromoteBuildRequest { name?: string; percent?: number; force?: boolean; take?: boolean; requestId?: string; dryRun?: boolean; skipWorkerCheck?: boolean; }
 export interface PromoteBuildResponse { build?: Build; replaced?: string[]; warnings?: string[]; position?: string; }
 export interface ListBuildsRequest { application?: string; read?: Read; }
 export interface ListBuildsResponse { builds?: Build[]; unreached?: string[]; position?: string; }
@@ -477,8 +477,9 @@ export interface ListDefinitionsRequest { read?: Read; }
 export interface ListDefinitionsResponse { definitions?: Definition[]; position?: string; }
 export interface DeleteDefinitionRequest { name?: string; version?: number; requestId?: string; }
 export interface DeleteDefinitionResponse { position?: string; }
-export interface GetTaskTypeRequest { name?: string; read?: Read; }
-export interface GetTaskTypeResponse { taskType?: TaskType; position?: string; }
+export interface GetTaskTypeRequest { name?: string; read?: Read; effective?: boolean; build?: string; }
+export interface GetTaskTypeResponse { taskType?: TaskType; position?: string; effective?: boolean; build?: string; overridden?: boolean; declared?: StepOptions[]; }
+export interface StepOptions { build?: string; source?: string; }
 export interface ListTaskTypesRequest { read?: Read; }
 export interface ListTaskTypesResponse { taskTypes?: TaskType[]; position?: string; }
 export interface DeleteTaskTypeRequest { name?: string; requestId?: string; ifRevision?: number; reason?: string; dryRun?: boolean; }
@@ -486,7 +487,7 @@ export interface DeleteTaskTypeResponse { position?: string; revision?: number; 
 export interface DefinitionHistoryRequest { kind?: DefinitionKind; name?: string; read?: Read; }
 export interface DefinitionHistoryResponse { revisions?: Revision[]; position?: string; }
 export interface RollbackDefinitionRequest { kind?: DefinitionKind; name?: string; toRevision?: number; ifRevision?: number; reason?: string; dryRun?: boolean; requestId?: string; }
-export interface RollbackDefinitionResponse { position?: string; revision?: number; unchanged?: boolean; preview?: ChangePreview; }
+export interface RollbackDefinitionResponse { position?: string; revision?: number; unchanged?: boolean; preview?: ChangePreview; warnings?: Problem[]; }
 export interface EntityType { name?: string; methods?: string[]; count?: string; }
 export interface Entity { type?: string; key?: string; state?: string; revision?: string; updated?: string; running?: EntityCall; waiting?: EntityCall[]; waitingCount?: number; }
 export interface EntityCall { executionId?: string; method?: string; created?: string; }

@@ -38,30 +38,48 @@ export function BuildButtons(target: Target) {
 
 /** Returns the common parts of all promotions. The field "percent" overrides fixedPercent. */
 function promotion({ name }: Build, fixedPercent?: string): Omit<Action, 'label' | 'says'> {
-  const request = ({ percent = fixedPercent, force }: Partial<Values>) => ({
+  const request = ({ percent = fixedPercent, skipWorkerCheck, force }: Partial<Values>) => ({
     name,
     percent: Number(percent ?? 100),
+    skipWorkerCheck: !!skipWorkerCheck,
     force: !!force,
   })
+  let previewed: string[] = []
   return {
     subject: name,
     operation: 'Build.Promote',
-    command: ({ percent = fixedPercent, force }) => command('build promote', [name], { percent, force: !!force }),
+    command: ({ percent = fixedPercent, skipWorkerCheck, force }) =>
+      command('build promote', [name], { percent, 'skip-worker-check': !!skipWorkerCheck, force: !!force }),
     async preview(values) {
       const { warnings } = await call('Build.Promote', { ...request(values), dryRun: true })
-      return warnings?.map((warning) => <Notice tone="warn">{warning}</Notice>)
+      previewed = warnings ?? []
+      return warnings?.map((warning) => <Warning text={warning} />)
     },
     async run(values, requestId) {
-      const { warnings } = await call('Build.Promote', { ...request(values), requestId })
-      return { warnings: warnings?.map((message) => ({ message })) }
+      const { warnings = [] } = await call('Build.Promote', { ...request(values), requestId })
+      // The dialog stays open only for warnings that the user has not already accepted.
+      const unseen = warnings.filter((message) => !previewed.includes(message))
+      return unseen.length ? { warnings: unseen.map((message) => ({ message })) } : undefined
     },
   }
 }
 
-const forceField: Field = {
-  label: 'Force',
-  kind: 'checkbox',
-  hint: 'Continue even if the build lacks workers, has a failing endpoint or removes code that is in use. That work then waits.',
+/** Shows a warning from the server, whose commands are between backticks. */
+const Warning = ({ text }: { text: string }) => (
+  <Notice tone="warn">{text.split('`').map((part, i) => (i % 2 ? <code>{part}</code> : part))}</Notice>
+)
+
+const checkFields: Record<string, Field> = {
+  skipWorkerCheck: {
+    label: 'Skip the worker check',
+    kind: 'checkbox',
+    hint: 'Continue even if the build lacks workers or has a failing endpoint. Use this if its workers scale to zero.',
+  },
+  force: {
+    label: 'Force',
+    kind: 'checkbox',
+    hint: 'Skip the worker check, and also continue if the build removes code that is in use. That work then waits.',
+  },
 }
 
 const endsOtherCanary = ({ build, canary }: Target): string =>
@@ -78,7 +96,7 @@ function promote(target: Target): Action {
     label: 'Promote',
     ...(rollsBack && { label: 'Roll back', subject: `to ${build.name}` }),
     says: `All new executions go to ${build.name} instead of ${currentName(target)}, and its triggers and MCP tools take effect.${endsOtherCanary(target)} ${staysPinned}`,
-    fields: { force: forceField },
+    fields: checkFields,
   }
 }
 
@@ -98,7 +116,7 @@ function setCanary(target: Target): Action {
         required: true,
         bounds: { min: '1', max: '99' },
       },
-      force: forceField,
+      ...checkFields,
     },
   }
 }

@@ -12,6 +12,13 @@ export const lacksWorkers = ({ unserved, drained }: Build): boolean => !!unserve
 export const openExecutions = (name: string): string =>
   href(['executions'], { query: `build = ${literal(name)} AND status IN (RUNNING, PAUSED)` })
 
+/** The search field "stalled" includes parked executions, but a build counts them separately. */
+export const stalledExecutions = (name = ''): string =>
+  href(['executions'], { query: `build = ${literal(name)} AND stalled = true AND parkedCalls = 0` })
+
+export const parkedExecutions = (name = ''): string =>
+  href(['executions'], { query: `build = ${literal(name)} AND parkedCalls > 0` })
+
 /** Returns undefined for the workers without a build, because their queues have no common domain. */
 export function openTasks(name: string): string | undefined {
   if (isNoBuild(name)) return

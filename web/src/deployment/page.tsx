@@ -9,7 +9,15 @@ import { Badge, Notice, type Tone } from '../ui/status'
 import { Table } from '../ui/table'
 import { command, Time } from '../ui/text'
 import { BuildButtons } from './actions'
-import { isNoBuild, lacksWorkers, openExecutions, openTasks, workersOf } from './builds'
+import {
+  isNoBuild,
+  lacksWorkers,
+  openExecutions,
+  openTasks,
+  parkedExecutions,
+  stalledExecutions,
+  workersOf,
+} from './builds'
 import { CanaryComparison, failureRate, sampleSize } from './canary'
 import { CommandLine } from './command-line'
 import { BuildWarnings } from './warnings'
@@ -64,10 +72,11 @@ function Application({ builds }: { builds: Build[] }) {
         columns={[
           ['Build', (b) => <Name build={b} />],
           ['State', (b) => <State build={b} />],
-          ['Share', (b) => `${b.percent ?? 0}%`, 'number'],
+          ['Share', (b) => <Share build={b} />, 'number'],
           ['Open work', (b) => <OpenWork build={b} />, 'number'],
           ['Workers', (b) => <Workers build={b} />, 'number'],
           ['Failure rate', (b) => <Failures build={b} />, 'number'],
+          ['Stalls', (b) => <Stalls build={b} />, 'number'],
           ['Actions', (b) => <BuildButtons build={b} current={current} canary={canary} />, 'controls'],
         ]}
       />
@@ -100,6 +109,14 @@ function State({ build: { status } }: { build: Build }) {
     <Badge tone={tone} icon={icon}>
       {words(status)}
     </Badge>
+  )
+}
+
+function Share({ build: { percent = 0, missesOutsideCalls } }: { build: Build }) {
+  return (
+    <>
+      {percent}%{missesOutsideCalls && <small class="second-line">No remote calls</small>}
+    </>
   )
 }
 
@@ -146,6 +163,25 @@ function Failures({ build: { total } }: { build: Build }) {
     <>
       {failureRate(total)}
       {sampleSize(total) > 0 && <small class="second-line">of {count(sampleSize(total))} in total</small>}
+    </>
+  )
+}
+
+function Stalls({ build: { name, total: { stalled, parked } = {}, stallsTruncated } }: { build: Build }) {
+  const more = stallsTruncated && '+'
+  if (!stalled && !parked) return <>0{more}</>
+  return (
+    <>
+      <a href={stalledExecutions(name)}>
+        {count(stalled)}
+        {more} stalled
+      </a>
+      <small class="second-line">
+        <a href={parkedExecutions(name)}>
+          {count(parked)}
+          {more} parked
+        </a>
+      </small>
     </>
   )
 }

@@ -9,10 +9,22 @@ import { CommandLine } from './command-line'
 const shownNames = 5
 
 export function BuildWarnings({ build }: { build: Build }) {
-  const { name, application, waker, drained, unassigned, blockers } = build
+  const { name, application, waker, drained, unassigned, blockers, unhealthy, missesOutsideCalls } = build
   return (
     <>
       {lacksWorkers(build) && <MissingWorkers build={build} />}
+      {unhealthy && (
+        <Notice tone="bad">
+          <strong>The canary {name} is less healthy than the current build.</strong> A larger share of its executions
+          has failed, stalled or parked. Check them before you promote it, or end the canary.
+        </Notice>
+      )}
+      {missesOutsideCalls && (
+        <Notice tone="warn">
+          <strong>The canary {name} gets no remote step calls or JSON workflow tasks.</strong> They stay on the current
+          build until a full promotion. Its share applies only to new functions and jobs.
+        </Notice>
+      )}
       {blockers && <Blockers build={build} />}
       {waker?.problem && !drained && (
         <Notice tone="warn">

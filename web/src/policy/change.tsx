@@ -123,9 +123,9 @@ export function rollbackAction(current: Revised, toRevision: number): Action {
     says: `Revision ${toRevision} is restored as a new revision. It also applies to work that has already started.`,
     fields: { reason },
     async preview() {
-      const { preview, unchanged } = await call('Definition.Rollback', { ...request, dryRun: true })
+      const { preview, unchanged, warnings } = await call('Definition.Rollback', { ...request, dryRun: true })
       if (unchanged) return <Notice tone="quiet">This revision is identical to the current one.</Notice>
-      return <Preview of={preview} noun={unitOf(current)} />
+      return <Preview of={preview} warnings={warnings} noun={unitOf(current)} />
     },
     command: ({ reason }) =>
       command(`${kind === 'POLICY' ? 'policy' : 'definition'} rollback`, [name], {

@@ -1,5 +1,6 @@
 import { href } from '../address'
 import { once, useCall } from '../api/live'
+import type { GetTaskTypeResponse } from '../api/types'
 import { DefinitionTabs } from '../definition/list'
 import { tasksWhere } from '../search/links'
 import { ActionButton } from '../ui/action'
@@ -63,7 +64,7 @@ function RetryPolicy({ name = '' }: { name?: string }) {
 }
 
 export function TaskTypePage({ name }: { name: string }) {
-  const live = useCall('Definition.GetTaskType', { name }, 3000)
+  const live = useCall('Definition.GetTaskType', { name, effective: true }, 3000)
   const missing = isMissing(live.error)
   const source = missing ? undefined : live.data?.taskType?.source
   const current: Revised = { kind: 'TASK_TYPE', name, revision: live.data?.taskType?.revision }
@@ -82,7 +83,7 @@ export function TaskTypePage({ name }: { name: string }) {
               Tasks
             </a>
             <ActionButton action={source ? editAction(current, source) : createAction('TASK_TYPE', { name })} />
-            {source && <ActionButton action={removeAction(current)} />}
+            {source && !live.data?.build && <ActionButton action={removeAction(current)} />}
           </>
         )
       }
@@ -93,6 +94,7 @@ export function TaskTypePage({ name }: { name: string }) {
           <Settings name={name} source="{}" />
         </>
       )}
+      {source && <Origin of={live.data!} />}
       {source && (
         <div class="halves">
           <Settings name={name} source={source} />
@@ -105,5 +107,30 @@ export function TaskTypePage({ name }: { name: string }) {
       )}
       <Revisions of={current} live={live} />
     </Page>
+  )
+}
+
+const shownOptions = 5
+
+/** Says which build declares the displayed options, and lists the code that declares other ones. */
+function Origin({ of: { taskType, build, overridden, declared = [] } }: { of: GetTaskTypeResponse }) {
+  const others = declared.filter(({ source }) => source !== taskType?.source).slice(0, shownOptions)
+  if (!build && !others.length) return null
+  return (
+    <Notice tone="quiet">
+      {build && `These options come from the code of build ${build}. `}
+      {others.length > 0 && (
+        <>
+          {overridden ? 'This task type replaces the options in the code:' : 'Other code declares other options:'}
+          <ul>
+            {others.map((other) => (
+              <li key={other.build}>
+                {other.build ?? 'Workers without a build'}: <code>{other.source}</code>
+              </li>
+            ))}
+          </ul>
+        </>
+      )}
+    </Notice>
   )
 }

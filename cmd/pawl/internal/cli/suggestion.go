@@ -38,6 +38,9 @@ func explainMissingDefinition(ctx context.Context, cmd *cobra.Command, c *pawl.C
 		!slices.Contains([]string{"execution start", "execution request", "definition get", "definition delete"}, PathOf(cmd)) {
 		return err
 	}
+	if strings.Contains(remote.Message, "--effective") { // A build declares the step, and the error says how to read its options.
+		return err
+	}
 	name, kind := cmd.Flags().Arg(0), "definition"
 	if FlagText(cmd, "task-type") == "true" {
 		kind = "task type"

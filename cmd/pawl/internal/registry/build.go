@@ -38,8 +38,9 @@ func newBuildList(g *cli.Globals) *cobra.Command {
 		Long: `List builds, newest first within each application. SHARE is the percentage of
 new executions. OPEN counts open executions, and TASKS the open tasks in the
 build's queues. FAILED and MEAN are the failure rate and the mean duration of
-its executions since the latest canary began. APPLICATION/none stands for the
-workers without a build.`,
+its finished executions since the latest canary began. PARKED counts the open
+executions with a parked call, and STALLED the other stalled ones.
+APPLICATION/none stands for the workers without a build.`,
 		Example: "  pawl build list\n  pawl build list shop -o json", Args: cli.WantArgs(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return callBuilds(g, cmd, func(ctx context.Context, c *pawl.Client) error {
@@ -54,14 +55,16 @@ workers without a build.`,
 				case len(res.Unreached) > 0:
 					fmt.Fprintln(cmd.ErrOrStderr(), "warning: these nodes did not report their workers: "+strings.Join(res.Unreached, ", "))
 				}
-				return printBuilds(cmd.OutOrStdout(), res.Builds)
+				err = printBuilds(cmd.OutOrStdout(), res.Builds)
+				printCanaryWarnings(cmd.ErrOrStderr(), res.Builds)
+				return err
 			})
 		},
 	}
 }
 
 func printBuilds(out io.Writer, builds []*apiv1.Build) error {
-	t := cli.NewTable(out, "BUILD", "STATUS", "SHARE", "OPEN", "TASKS", "WORKERS", "FAILED", "MEAN")
+	t := cli.NewTable(out, "BUILD", "STATUS", "SHARE", "OPEN", "TASKS", "WORKERS", "FAILED", "STALLED", "PARKED", "MEAN")
 	for _, b := range builds {
 		recent := b.GetRecent()
 		mean := time.Duration(recent.GetMeanDurationMillis()) * time.Millisecond
@@ -69,12 +72,31 @@ func printBuilds(out io.Writer, builds []*apiv1.Build) error {
 			mean = mean.Round(time.Second)
 		}
 		t.Row(b.Name, b.Status.String(), fmt.Sprintf("%d%%", b.Percent), fmt.Sprint(b.OpenExecutions), fmt.Sprint(b.OpenTasks), fmt.Sprint(len(b.Workers)),
-			cli.TextOrDash(recent.GetCompleted()+recent.GetFailed() > 0, fmt.Sprintf("%.1f%%", 100*recent.GetFailureRate())), cli.TextOrDash(recent.GetCompleted() > 0, mean.String()))
+			cli.TextOrDash(recent.GetCompleted()+recent.GetFailed() > 0, fmt.Sprintf("%.1f%%", 100*recent.GetFailureRate())),
+			stallCount(b, b.GetTotal().GetStalled()), stallCount(b, b.GetTotal().GetParked()), cli.TextOrDash(recent.GetCompleted() > 0, mean.String()))
 	}
 	if err := t.Flush(); err != nil {
 		return err
 	}
 	return printWakers(out, builds)
+}
+
+func stallCount(b *apiv1.Build, n int64) string {
+	if b.StallsTruncated {
+		return fmt.Sprintf("%d+", n)
+	}
+	return fmt.Sprint(n)
+}
+
+func printCanaryWarnings(out io.Writer, builds []*apiv1.Build) {
+	for _, b := range builds {
+		if b.Unhealthy {
+			fmt.Fprintf(out, "warning: the canary %s is less healthy than the current build; to end it, run \"pawl build promote %[1]s --percent 0\"\n", b.Name)
+		}
+		if b.MissesOutsideCalls {
+			fmt.Fprintf(out, "warning: the canary %s gets no remote step calls or JSON workflow tasks; its share applies only to new functions and jobs\n", b.Name)
+		}
+	}
 }
 
 func newBuildPromote(g *cli.Globals) *cobra.Command {
@@ -85,7 +107,10 @@ func newBuildPromote(g *cli.Globals) *cobra.Command {
 tools. This also ends a canary. To roll back, promote the older build.
 Open executions stay on the build that started them.
 
-With --percent, the build becomes the canary, and no setting changes.`,
+With --percent, the build becomes the canary, and no setting changes.
+
+The command warns if more of the build's recent executions have failed, stalled
+or parked than on the current build. Use --dry-run to check that first.`,
 		Example: "  pawl build promote shop/4f2a --percent 5\n  pawl build promote shop/4f2a", Args: cli.WantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if *req.Percent < 0 || *req.Percent > 100 {
@@ -103,6 +128,7 @@ With --percent, the build becomes the canary, and no setting changes.`,
 	}
 	c.Flags().Int32Var(req.Percent, "percent", 100, "percentage of new executions; 0 ends the build's canary")
 	c.Flags().BoolVar(&req.Force, "force", false, "promote the build even if it lacks workers, has a failing endpoint or removes a name that is in use; that work then waits")
+	c.Flags().BoolVar(&req.SkipWorkerCheck, "skip-worker-check", false, "promote the build even if it lacks workers or has a failing endpoint, but still check for removed names; use it if the workers scale to zero")
 	c.Flags().BoolVar(&req.Take, "take", false, "take over the function and step names that another application or program serves")
 	return cli.WithDryRun(c)
 }

@@ -32,9 +32,9 @@ type drain struct {
 	plan   *apiv1.DrainPlan
 	source *apiv1.Build
 
-	query, confirm string
-	replayTimeout  time.Duration
-	yes            bool
+	query, confirm               string
+	replayTimeout, workerTimeout time.Duration
+	yes, warnedOfWorkers         bool
 }
 
 func newBuildDrain(g *cli.Globals) *cobra.Command {
@@ -44,7 +44,8 @@ func newBuildDrain(g *cli.Globals) *cobra.Command {
 		Long: `A worker of the current build replays each waiting execution, without running a
 step. After a confirmation, the command moves the executions that replay without
 any difference. It lists the others with the reason. A replay cannot check step
-bodies or later code.
+bodies or later code. Replays count as demand, so they start workers that have
+scaled to zero.
 
 A script must pass --confirm. The exit code is 1 if some executions stay on the
 build, and 4 if the plan is not confirmed. --timeout applies to each request.
@@ -54,6 +55,9 @@ It is safe to interrupt the command and to run it again.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if d.replayTimeout < time.Second || d.replayTimeout > fsm.MaxReplaySeconds*time.Second {
 				return cli.Usagef("replay-timeout: must be from 1s to %ds", fsm.MaxReplaySeconds)
+			}
+			if d.workerTimeout < 0 {
+				return cli.Usagef("worker-timeout: must not be negative")
 			}
 			d.cmd, d.plan = cmd, &apiv1.DrainPlan{Build: args[0], Warning: fsm.DrainWarning}
 			if err := d.readSavedPlan(); err != nil {
@@ -72,6 +76,7 @@ It is safe to interrupt the command and to run it again.`,
 	c.Flags().StringVar(&d.query, "query", "", "check only the executions that match this search query")
 	c.Flags().StringVar(&d.confirm, "confirm", "", "plan to accept: the digest from --dry-run, or its JSON output as @FILE or - for standard input")
 	c.Flags().DurationVar(&d.replayTimeout, "replay-timeout", 30*time.Second, "time limit of one replay, including the wait for a worker")
+	c.Flags().DurationVar(&d.workerTimeout, "worker-timeout", defaultWorkerTimeout, "how long to repeat a replay while the current build has no worker for it; 0 refuses the drain if any worker is missing")
 	c.Flags().BoolVarP(&d.yes, "yes", "y", false, "do not ask, and behave as in a script; this does not replace --confirm")
 	return cli.WithDryRun(c)
 }
@@ -148,14 +153,12 @@ func (d *drain) checkBuilds(ctx context.Context) error {
 	if i < 0 || source.Build.Percent > 0 {
 		return cli.Refusalf(conflict, `build %s has not been replaced; first run "pawl build promote" for another build`, d.plan.Build)
 	}
-	switch target := list.Builds[i]; {
-	case d.plan.Target != "" && d.plan.Target != target.Name:
+	target := list.Builds[i]
+	if d.plan.Target != "" && d.plan.Target != target.Name {
 		return cli.Refusalf(conflict, `the plan is for %s, but %s is now current; run "pawl build drain %s" again`, d.plan.Target, target.Name, d.plan.Build)
-	case len(target.Unserved) > 0:
-		return cli.Refusalf(conflict, "the current build has no worker for %s; start one with PAWL_BUILD=%s", cli.OneLine(strings.Join(target.Unserved, ", ")), target.Name)
 	}
-	d.plan.Target = list.Builds[i].Name
-	return nil
+	d.plan.Target = target.Name
+	return d.checkWorkers(target)
 }
 
 // confirmPlan reports whether the command may move the executions. Otherwise it has printed the plan.

@@ -124,7 +124,7 @@ func (d *drain) replayAll(ctx context.Context, items []*apiv1.DrainItem) error {
 	for _, rest := range work.GroupBy(items, (*apiv1.DrainItem).GetDefinition) {
 		for size, failures := 1, 0; len(rest) > 0 && failures < MaxFailedReplays; {
 			batch := rest[:min(size, len(rest), maxConcurrentReplays)]
-			if err := d.replayBatch(ctx, batch); err != nil {
+			if err := d.replayWhenServed(ctx, batch); err != nil {
 				return err
 			}
 			for _, item := range batch {
@@ -157,7 +157,7 @@ func (d *drain) replayBatch(ctx context.Context, batch []*apiv1.DrainItem) error
 			req := &apiv1.ReplayOnBuildRequest{ExecutionId: item.ExecutionId, Target: d.plan.Target, TimeoutSeconds: int32(d.replayTimeout.Seconds())}
 			res, err := d.client.Builds().Replay(ctx, req)
 			if errs[i] = err; err == nil {
-				item.Status, item.Reason, item.Digest = res.Item.Status, res.Item.Reason, res.Item.Digest
+				item.Status, item.Reason, item.Digest, item.NotStarted = res.Item.Status, res.Item.Reason, res.Item.Digest, res.Item.NotStarted
 			}
 		})
 	}

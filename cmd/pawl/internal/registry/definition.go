@@ -27,21 +27,26 @@ func NewDefinition(g *cli.Globals) *cobra.Command {
 func newDefinitionGet(g *cli.Globals) *cobra.Command {
 	var number int32
 	var taskType bool
+	step := new(apiv1.GetTaskTypeRequest)
 	c := &cobra.Command{
-		Use: "get NAME", Short: "Show a definition as it was registered",
-		Example: "  pawl definition get order --version 2\n  pawl definition get charge_card --task-type",
+		Use: "get NAME", Short: "Show a definition as it was registered, or the options of a step",
+		Long: `Show a workflow definition or a task type as it was registered.
+
+Each build has its own step options, which are not registered as a task type.
+--effective shows the options that apply to a step: a task type that was applied
+as a document, or else the options in the code of the current build.`,
+		Example: "  pawl definition get order --version 2\n  pawl definition get charge_card --task-type --effective",
 		Args:    cli.WantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if number < 0 {
 				return cli.Usagef("version: %d is negative; use 0 for the latest version", number)
 			}
+			if step.Name = args[0]; !taskType && (step.Effective || step.Build != "") {
+				return cli.Usagef("task-type: --effective and --build need --task-type")
+			}
 			return g.Call(cmd, func(ctx context.Context, c *pawl.Client) error {
 				if taskType {
-					res, err := c.Definitions().GetTaskType(ctx, &apiv1.GetTaskTypeRequest{Name: args[0]})
-					if err != nil {
-						return err
-					}
-					return cli.PrintSource(g, cmd, res, res.TaskType.Source)
+					return printTaskType(ctx, g, cmd, c, step)
 				}
 				res, err := c.Definitions().Get(ctx, &apiv1.GetDefinitionRequest{Name: args[0], Version: number})
 				if err != nil {
@@ -53,6 +58,8 @@ func newDefinitionGet(g *cli.Globals) *cobra.Command {
 	}
 	c.Flags().Int32Var(&number, "version", 0, "version to show; 0 means the latest")
 	c.Flags().BoolVar(&taskType, "task-type", false, "treat NAME as a task type")
+	c.Flags().BoolVar(&step.Effective, "effective", false, "show the options that apply to the step, including those in a build's code")
+	c.Flags().StringVar(&step.Build, "build", "", "show the options that apply to the step on this build")
 	return c
 }
 

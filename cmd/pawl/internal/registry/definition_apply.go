@@ -208,7 +208,7 @@ func apply(g *cli.Globals, cmd *cobra.Command, c *pawl.Client, docs []Document, 
 		d := docs[i]
 		r := registered{Name: d.Name, Version: d.version, Kind: kindOf(d.Shape).word, Position: res.Position,
 			Revision: res.Revision, Unchanged: res.Unchanged, Skipped: res.Skipped}
-		if d.Shape == def.ShapePolicy {
+		if hasRevisions(d.Shape) {
 			printWarnings(cmd, d, res.Warnings)
 		} else if def.IsFunction(d.Source) { // the CLI finds the other warnings of a definition itself
 			printWarnings(cmd, d, slices.DeleteFunc(res.Warnings, func(w *apiv1.Problem) bool { return !strings.HasPrefix(w.Message, "is omitted") }))

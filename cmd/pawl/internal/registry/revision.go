@@ -110,6 +110,7 @@ it applies to open work too. It also restores a NOUN that was deleted.`,
 					return err
 				}
 				d := Document{Shape: shape, Name: req.Name}
+				printWarnings(cmd, d, res.Warnings)
 				if req.DryRun {
 					source, _ := kindOf(shape).get(ctx, c, d) // it only selects a noun, and a deleted document has none
 					d.Source = []byte(source)

@@ -20,7 +20,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file pawl/api/v1/build.proto.
  */
 export const file_pawl_api_v1_build: GenFile = /*@__PURE__*/
-  fileDesc("ChdwYXdsL2FwaS92MS9idWlsZC5wcm90bxILcGF3bC5hcGkudjEijgUKBUJ1aWxkEgwKBG5hbWUYASABKAkSEwoLYXBwbGljYXRpb24YAiABKAkSKQoGc3RhdHVzGAMgASgOMhkucGF3bC5hcGkudjEuQnVpbGQuU3RhdHVzEg8KB3BlcmNlbnQYBCABKAUSKwoHY3JlYXRlZBgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIcHJvbW90ZWQYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhcKD29wZW5fZXhlY3V0aW9ucxgHIAEoAxISCgpvcGVuX3Rhc2tzGAggASgDEg8KB3dvcmtlcnMYCSADKAkSEQoJZnVuY3Rpb25zGAogAygJEg0KBXN0ZXBzGAsgAygJEhAKCHVuc2VydmVkGAwgAygJEikKBXRvdGFsGA0gASgLMhoucGF3bC5hcGkudjEuQnVpbGRPdXRjb21lcxIqCgZyZWNlbnQYDiABKAsyGi5wYXdsLmFwaS52MS5CdWlsZE91dGNvbWVzEjAKDHJlY2VudF9zaW5jZRgPIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDwoHZHJhaW5lZBgQIAEoCBIQCghwcmV2aW91cxgRIAEoCBISCgp1bmFzc2lnbmVkGBIgASgDEhAKCGJsb2NrZXJzGBMgAygJEiEKBXdha2VyGB4gASgLMhIucGF3bC5hcGkudjEuV2FrZXIiZAoGU3RhdHVzEhYKElNUQVRVU19VTlNQRUNJRklFRBAAEg4KClJFR0lTVEVSRUQQARIKCgZDQU5BUlkQAhILCgdDVVJSRU5UEAMSDAoIRFJBSU5JTkcQBBILCgdEUkFJTkVEEAUiegoNQnVpbGRPdXRjb21lcxIRCgljb21wbGV0ZWQYASABKAMSDgoGZmFpbGVkGAIgASgDEhIKCnRlcm1pbmF0ZWQYAyABKAMSFAoMZmFpbHVyZV9yYXRlGAQgASgBEhwKFG1lYW5fZHVyYXRpb25fbWlsbGlzGAUgASgDIp0BChRSZWdpc3RlckJ1aWxkUmVxdWVzdBIMCgRuYW1lGAEgASgJEjcKCWZ1bmN0aW9ucxgCIAMoCzIkLnBhd2wuYXBpLnYxLlJlZ2lzdGVyRnVuY3Rpb25SZXF1ZXN0EigKBXN0ZXBzGAMgAygLMhkucGF3bC5hcGkudjEuU3RlcERlZmF1bHRzEhQKDGRvbWFpbl9zdGVwcxgEIAMoCSJmChVSZWdpc3RlckJ1aWxkUmVzcG9uc2USKQoGc3RhdHVzGAEgASgOMhkucGF3bC5hcGkudjEuQnVpbGQuU3RhdHVzEhAKCHdhcm5pbmdzGAIgAygJEhAKCHBvc2l0aW9uGAMgASgJIocBChNQcm9tb3RlQnVpbGRSZXF1ZXN0EgwKBG5hbWUYASABKAkSFAoHcGVyY2VudBgCIAEoBUgAiAEBEg0KBWZvcmNlGAMgASgIEgwKBHRha2UYBCABKAgSEgoKcmVxdWVzdF9pZBgFIAEoCRIPCgdkcnlfcnVuGAYgASgIQgoKCF9wZXJjZW50Im8KFFByb21vdGVCdWlsZFJlc3BvbnNlEiEKBWJ1aWxkGAEgASgLMhIucGF3bC5hcGkudjEuQnVpbGQSEAoIcmVwbGFjZWQYAiADKAkSEAoId2FybmluZ3MYAyADKAkSEAoIcG9zaXRpb24YBCABKAkiSQoRTGlzdEJ1aWxkc1JlcXVlc3QSEwoLYXBwbGljYXRpb24YASABKAkSHwoEcmVhZBgCIAEoCzIRLnBhd2wuYXBpLnYxLlJlYWQiXQoSTGlzdEJ1aWxkc1Jlc3BvbnNlEiIKBmJ1aWxkcxgBIAMoCzISLnBhd2wuYXBpLnYxLkJ1aWxkEhEKCXVucmVhY2hlZBgCIAMoCRIQCghwb3NpdGlvbhgDIAEoCSJACg9HZXRCdWlsZFJlcXVlc3QSDAoEbmFtZRgBIAEoCRIfCgRyZWFkGAIgASgLMhEucGF3bC5hcGkudjEuUmVhZCJHChBHZXRCdWlsZFJlc3BvbnNlEiEKBWJ1aWxkGAEgASgLMhIucGF3bC5hcGkudjEuQnVpbGQSEAoIcG9zaXRpb24YAiABKAkiRwoSRGVsZXRlQnVpbGRSZXF1ZXN0EgwKBG5hbWUYASABKAkSEgoKcmVxdWVzdF9pZBgCIAEoCRIPCgdkcnlfcnVuGAMgASgIIicKE0RlbGV0ZUJ1aWxkUmVzcG9uc2USEAoIcG9zaXRpb24YASABKAkyowUKDEJ1aWxkU2VydmljZRJWCghSZWdpc3RlchIhLnBhd2wuYXBpLnYxLlJlZ2lzdGVyQnVpbGRSZXF1ZXN0GiIucGF3bC5hcGkudjEuUmVnaXN0ZXJCdWlsZFJlc3BvbnNlIgOQAgISTgoHUHJvbW90ZRIgLnBhd2wuYXBpLnYxLlByb21vdGVCdWlsZFJlcXVlc3QaIS5wYXdsLmFwaS52MS5Qcm9tb3RlQnVpbGRSZXNwb25zZRJHCghTZXRXYWtlchIcLnBhd2wuYXBpLnYxLlNldFdha2VyUmVxdWVzdBodLnBhd2wuYXBpLnYxLlNldFdha2VyUmVzcG9uc2USTAoETGlzdBIeLnBhd2wuYXBpLnYxLkxpc3RCdWlsZHNSZXF1ZXN0Gh8ucGF3bC5hcGkudjEuTGlzdEJ1aWxkc1Jlc3BvbnNlIgOQAgESRwoDR2V0EhwucGF3bC5hcGkudjEuR2V0QnVpbGRSZXF1ZXN0Gh0ucGF3bC5hcGkudjEuR2V0QnVpbGRSZXNwb25zZSIDkAIBEmgKDkxpc3RFeGVjdXRpb25zEicucGF3bC5hcGkudjEuTGlzdEJ1aWxkRXhlY3V0aW9uc1JlcXVlc3QaKC5wYXdsLmFwaS52MS5MaXN0QnVpbGRFeGVjdXRpb25zUmVzcG9uc2UiA5ACARJUCgZSZXBsYXkSIS5wYXdsLmFwaS52MS5SZXBsYXlPbkJ1aWxkUmVxdWVzdBoiLnBhd2wuYXBpLnYxLlJlcGxheU9uQnVpbGRSZXNwb25zZSIDkAICEksKBkRlbGV0ZRIfLnBhd2wuYXBpLnYxLkRlbGV0ZUJ1aWxkUmVxdWVzdBogLnBhd2wuYXBpLnYxLkRlbGV0ZUJ1aWxkUmVzcG9uc2VCNFoyZ2l0aHViLmNvbS9wYXdsaHEvcGF3bC9wcm90by9nZW4vcGF3bC9hcGkvdjE7YXBpdjFiBnByb3RvMw", [file_google_protobuf_timestamp, file_pawl_api_v1_common, file_pawl_api_v1_drain, file_pawl_api_v1_function, file_pawl_api_v1_waker]);
+  fileDesc("ChdwYXdsL2FwaS92MS9idWlsZC5wcm90bxILcGF3bC5hcGkudjEi2QUKBUJ1aWxkEgwKBG5hbWUYASABKAkSEwoLYXBwbGljYXRpb24YAiABKAkSKQoGc3RhdHVzGAMgASgOMhkucGF3bC5hcGkudjEuQnVpbGQuU3RhdHVzEg8KB3BlcmNlbnQYBCABKAUSKwoHY3JlYXRlZBgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIcHJvbW90ZWQYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhcKD29wZW5fZXhlY3V0aW9ucxgHIAEoAxISCgpvcGVuX3Rhc2tzGAggASgDEg8KB3dvcmtlcnMYCSADKAkSEQoJZnVuY3Rpb25zGAogAygJEg0KBXN0ZXBzGAsgAygJEhAKCHVuc2VydmVkGAwgAygJEikKBXRvdGFsGA0gASgLMhoucGF3bC5hcGkudjEuQnVpbGRPdXRjb21lcxIqCgZyZWNlbnQYDiABKAsyGi5wYXdsLmFwaS52MS5CdWlsZE91dGNvbWVzEjAKDHJlY2VudF9zaW5jZRgPIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDwoHZHJhaW5lZBgQIAEoCBIQCghwcmV2aW91cxgRIAEoCBISCgp1bmFzc2lnbmVkGBIgASgDEhAKCGJsb2NrZXJzGBMgAygJEiEKBXdha2VyGB4gASgLMhIucGF3bC5hcGkudjEuV2FrZXISEQoJdW5oZWFsdGh5GCggASgIEhwKFG1pc3Nlc19vdXRzaWRlX2NhbGxzGCkgASgIEhgKEHN0YWxsc190cnVuY2F0ZWQYKiABKAgiZAoGU3RhdHVzEhYKElNUQVRVU19VTlNQRUNJRklFRBAAEg4KClJFR0lTVEVSRUQQARIKCgZDQU5BUlkQAhILCgdDVVJSRU5UEAMSDAoIRFJBSU5JTkcQBBILCgdEUkFJTkVEEAUiqQEKDUJ1aWxkT3V0Y29tZXMSEQoJY29tcGxldGVkGAEgASgDEg4KBmZhaWxlZBgCIAEoAxISCgp0ZXJtaW5hdGVkGAMgASgDEhQKDGZhaWx1cmVfcmF0ZRgEIAEoARIcChRtZWFuX2R1cmF0aW9uX21pbGxpcxgFIAEoAxIMCgRvcGVuGAYgASgDEg8KB3N0YWxsZWQYByABKAMSDgoGcGFya2VkGAggASgDIp0BChRSZWdpc3RlckJ1aWxkUmVxdWVzdBIMCgRuYW1lGAEgASgJEjcKCWZ1bmN0aW9ucxgCIAMoCzIkLnBhd2wuYXBpLnYxLlJlZ2lzdGVyRnVuY3Rpb25SZXF1ZXN0EigKBXN0ZXBzGAMgAygLMhkucGF3bC5hcGkudjEuU3RlcERlZmF1bHRzEhQKDGRvbWFpbl9zdGVwcxgEIAMoCSJmChVSZWdpc3RlckJ1aWxkUmVzcG9uc2USKQoGc3RhdHVzGAEgASgOMhkucGF3bC5hcGkudjEuQnVpbGQuU3RhdHVzEhAKCHdhcm5pbmdzGAIgAygJEhAKCHBvc2l0aW9uGAMgASgJIqIBChNQcm9tb3RlQnVpbGRSZXF1ZXN0EgwKBG5hbWUYASABKAkSFAoHcGVyY2VudBgCIAEoBUgAiAEBEg0KBWZvcmNlGAMgASgIEgwKBHRha2UYBCABKAgSEgoKcmVxdWVzdF9pZBgFIAEoCRIPCgdkcnlfcnVuGAYgASgIEhkKEXNraXBfd29ya2VyX2NoZWNrGBQgASgIQgoKCF9wZXJjZW50Im8KFFByb21vdGVCdWlsZFJlc3BvbnNlEiEKBWJ1aWxkGAEgASgLMhIucGF3bC5hcGkudjEuQnVpbGQSEAoIcmVwbGFjZWQYAiADKAkSEAoId2FybmluZ3MYAyADKAkSEAoIcG9zaXRpb24YBCABKAkiSQoRTGlzdEJ1aWxkc1JlcXVlc3QSEwoLYXBwbGljYXRpb24YASABKAkSHwoEcmVhZBgCIAEoCzIRLnBhd2wuYXBpLnYxLlJlYWQiXQoSTGlzdEJ1aWxkc1Jlc3BvbnNlEiIKBmJ1aWxkcxgBIAMoCzISLnBhd2wuYXBpLnYxLkJ1aWxkEhEKCXVucmVhY2hlZBgCIAMoCRIQCghwb3NpdGlvbhgDIAEoCSJACg9HZXRCdWlsZFJlcXVlc3QSDAoEbmFtZRgBIAEoCRIfCgRyZWFkGAIgASgLMhEucGF3bC5hcGkudjEuUmVhZCJHChBHZXRCdWlsZFJlc3BvbnNlEiEKBWJ1aWxkGAEgASgLMhIucGF3bC5hcGkudjEuQnVpbGQSEAoIcG9zaXRpb24YAiABKAkiRwoSRGVsZXRlQnVpbGRSZXF1ZXN0EgwKBG5hbWUYASABKAkSEgoKcmVxdWVzdF9pZBgCIAEoCRIPCgdkcnlfcnVuGAMgASgIIicKE0RlbGV0ZUJ1aWxkUmVzcG9uc2USEAoIcG9zaXRpb24YASABKAkyowUKDEJ1aWxkU2VydmljZRJWCghSZWdpc3RlchIhLnBhd2wuYXBpLnYxLlJlZ2lzdGVyQnVpbGRSZXF1ZXN0GiIucGF3bC5hcGkudjEuUmVnaXN0ZXJCdWlsZFJlc3BvbnNlIgOQAgISTgoHUHJvbW90ZRIgLnBhd2wuYXBpLnYxLlByb21vdGVCdWlsZFJlcXVlc3QaIS5wYXdsLmFwaS52MS5Qcm9tb3RlQnVpbGRSZXNwb25zZRJHCghTZXRXYWtlchIcLnBhd2wuYXBpLnYxLlNldFdha2VyUmVxdWVzdBodLnBhd2wuYXBpLnYxLlNldFdha2VyUmVzcG9uc2USTAoETGlzdBIeLnBhd2wuYXBpLnYxLkxpc3RCdWlsZHNSZXF1ZXN0Gh8ucGF3bC5hcGkudjEuTGlzdEJ1aWxkc1Jlc3BvbnNlIgOQAgESRwoDR2V0EhwucGF3bC5hcGkudjEuR2V0QnVpbGRSZXF1ZXN0Gh0ucGF3bC5hcGkudjEuR2V0QnVpbGRSZXNwb25zZSIDkAIBEmgKDkxpc3RFeGVjdXRpb25zEicucGF3bC5hcGkudjEuTGlzdEJ1aWxkRXhlY3V0aW9uc1JlcXVlc3QaKC5wYXdsLmFwaS52MS5MaXN0QnVpbGRFeGVjdXRpb25zUmVzcG9uc2UiA5ACARJUCgZSZXBsYXkSIS5wYXdsLmFwaS52MS5SZXBsYXlPbkJ1aWxkUmVxdWVzdBoiLnBhd2wuYXBpLnYxLlJlcGxheU9uQnVpbGRSZXNwb25zZSIDkAICEksKBkRlbGV0ZRIfLnBhd2wuYXBpLnYxLkRlbGV0ZUJ1aWxkUmVxdWVzdBogLnBhd2wuYXBpLnYxLkRlbGV0ZUJ1aWxkUmVzcG9uc2VCNFoyZ2l0aHViLmNvbS9wYXdsaHEvcGF3bC9wcm90by9nZW4vcGF3bC9hcGkvdjE7YXBpdjFiBnByb3RvMw", [file_google_protobuf_timestamp, file_pawl_api_v1_common, file_pawl_api_v1_drain, file_pawl_api_v1_function, file_pawl_api_v1_waker]);
 
 /**
  * Build describes one build of an application.
@@ -106,7 +106,7 @@ export type Build = Message<"pawl.api.v1.Build"> & {
   unserved: string[];
 
   /**
-   * All executions that have finished on the build.
+   * All executions that have finished on the build, and its open executions.
    *
    * @generated from field: pawl.api.v1.BuildOutcomes total = 13;
    */
@@ -161,6 +161,28 @@ export type Build = Message<"pawl.api.v1.Build"> & {
    * @generated from field: pawl.api.v1.Waker waker = 30;
    */
   waker?: Waker | undefined;
+
+  /**
+   * For a canary: a larger share of its recent executions has failed, stalled or parked than on the
+   * current build.
+   *
+   * @generated from field: bool unhealthy = 40;
+   */
+  unhealthy: boolean;
+
+  /**
+   * For a canary: its steps have callers outside the application, whose calls stay on the current build.
+   *
+   * @generated from field: bool misses_outside_calls = 41;
+   */
+  missesOutsideCalls: boolean;
+
+  /**
+   * The counts of stalled and parked executions are lower bounds, because there are too many to read.
+   *
+   * @generated from field: bool stalls_truncated = 42;
+   */
+  stallsTruncated: boolean;
 };
 
 /**
@@ -222,7 +244,7 @@ export const Build_StatusSchema: GenEnum<Build_Status> = /*@__PURE__*/
   enumDesc(file_pawl_api_v1_build, 0, 0);
 
 /**
- * BuildOutcomes summarizes finished executions.
+ * BuildOutcomes summarizes the executions of a build.
  *
  * @generated from message pawl.api.v1.BuildOutcomes
  */
@@ -257,6 +279,27 @@ export type BuildOutcomes = Message<"pawl.api.v1.BuildOutcomes"> & {
    * @generated from field: int64 mean_duration_millis = 5;
    */
   meanDurationMillis: bigint;
+
+  /**
+   * The executions that have not finished, including the stalled and parked ones.
+   *
+   * @generated from field: int64 open = 6;
+   */
+  open: bigint;
+
+  /**
+   * The open executions that are stalled, and have no parked call.
+   *
+   * @generated from field: int64 stalled = 7;
+   */
+  stalled: bigint;
+
+  /**
+   * The open executions that have a parked call.
+   *
+   * @generated from field: int64 parked = 8;
+   */
+  parked: bigint;
 };
 
 /**
@@ -376,6 +419,14 @@ export type PromoteBuildRequest = Message<"pawl.api.v1.PromoteBuildRequest"> & {
    * @generated from field: bool dry_run = 6;
    */
   dryRun: boolean;
+
+  /**
+   * Promote the build even if some of its queues have no worker, and do not probe its endpoint. Unlike
+   * force, this keeps the check for removed names. Use it for workers that scale to zero.
+   *
+   * @generated from field: bool skip_worker_check = 20;
+   */
+  skipWorkerCheck: boolean;
 };
 
 /**
@@ -402,7 +453,8 @@ export type PromoteBuildResponse = Message<"pawl.api.v1.PromoteBuildResponse"> &
   replaced: string[];
 
   /**
-   * Declarations that are not in effect, and names that only the previous build declares.
+   * Declarations that are not in effect, names that only the previous build declares, and the problems
+   * of a canary.
    *
    * @generated from field: repeated string warnings = 3;
    */
@@ -587,8 +639,8 @@ export const BuildService: GenService<{
   /**
    * Promote sends all or a percentage of the application's new executions to a build. Errors:
    * not_found; conflict if a queue of the build has no worker, another program serves one of its
-   * functions, or it removes a name that is in use. Unless force is set, Promote also probes the
-   * endpoint of a serverless build, and fails if the probe fails.
+   * functions, or it removes a name that is in use. Unless force or skip_worker_check is set, Promote
+   * also probes the endpoint of a serverless build, and fails if the probe fails.
    *
    * @generated from rpc pawl.api.v1.BuildService.Promote
    */

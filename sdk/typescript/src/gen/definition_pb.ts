@@ -20,7 +20,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file pawl/api/v1/definition.proto.
  */
 export const file_pawl_api_v1_definition: GenFile = /*@__PURE__*/
-  fileDesc("ChxwYXdsL2FwaS92MS9kZWZpbml0aW9uLnByb3RvEgtwYXdsLmFwaS52MSK+AQoKRGVmaW5pdGlvbhIMCgRuYW1lGAEgASgJEg8KB3ZlcnNpb24YAiABKAUSKwoHY3JlYXRlZBgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASKwoHdXBkYXRlZBgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDgoGc291cmNlGAUgASgJEhEKCXRvb2xfbmFtZRgGIAEoCRIUCgx0b29sX3Byb2JsZW0YByABKAkilAEKCFRhc2tUeXBlEgwKBG5hbWUYASABKAkSKwoHY3JlYXRlZBgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASKwoHdXBkYXRlZBgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDgoGc291cmNlGAQgASgJEhAKCHJldmlzaW9uGAUgASgFItoBCghSZXZpc2lvbhIQCghyZXZpc2lvbhgBIAEoBRIrCgdjcmVhdGVkGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIKCgJieRgDIAEoCRIOCgZyZWFzb24YBCABKAkSEgoKYXNfZGVmYXVsdBgFIAEoCBIPCgdkZWxldGVkGAYgASgIEg4KBnNvdXJjZRgHIAEoCRImCgRkaWZmGAggAygLMhgucGF3bC5hcGkudjEuRmllbGRDaGFuZ2USFgoOZGlmZl90cnVuY2F0ZWQYCSABKAgirAEKFkFwcGx5RGVmaW5pdGlvblJlcXVlc3QSDgoGc291cmNlGAEgASgJEhEKCW92ZXJ3cml0ZRgCIAEoCBISCgpyZXF1ZXN0X2lkGAMgASgJEhMKC2lmX3JldmlzaW9uGAQgASgFEhEKCWlmX2Fic2VudBgFIAEoCBISCgphc19kZWZhdWx0GAYgASgIEg4KBnJlYXNvbhgHIAEoCRIPCgdkcnlfcnVuGAggASgIIpsCChdBcHBseURlZmluaXRpb25SZXNwb25zZRIMCgRuYW1lGAEgASgJEg8KB3ZlcnNpb24YAiABKAUSKQoEa2luZBgDIAEoDjIbLnBhd2wuYXBpLnYxLkRlZmluaXRpb25LaW5kEhAKCHBvc2l0aW9uGAQgASgJEiYKCHdhcm5pbmdzGAUgAygLMhQucGF3bC5hcGkudjEuUHJvYmxlbRIQCghyZXZpc2lvbhgGIAEoBRIRCgl1bmNoYW5nZWQYByABKAgSDwoHc2tpcHBlZBgIIAEoCBIrCgdwcmV2aWV3GAkgASgLMhoucGF3bC5hcGkudjEuQ2hhbmdlUHJldmlldxIZChFza2lwcGVkX2RvY3VtZW50cxgKIAMoCSIrChlWYWxpZGF0ZURlZmluaXRpb25SZXF1ZXN0Eg4KBnNvdXJjZRgBIAEoCSK2AQoaVmFsaWRhdGVEZWZpbml0aW9uUmVzcG9uc2USJgoIcHJvYmxlbXMYASADKAsyFC5wYXdsLmFwaS52MS5Qcm9ibGVtEikKBGtpbmQYAiABKA4yGy5wYXdsLmFwaS52MS5EZWZpbml0aW9uS2luZBIMCgRuYW1lGAMgASgJEg8KB3ZlcnNpb24YBCABKAUSJgoId2FybmluZ3MYBSADKAsyFC5wYXdsLmFwaS52MS5Qcm9ibGVtIqMBChVUZXN0RGVmaW5pdGlvblJlcXVlc3QSDwoHc291cmNlcxgBIAMoCRIxCgVzdGFydBgCIAEoCzIiLnBhd2wuYXBpLnYxLlN0YXJ0RXhlY3V0aW9uUmVxdWVzdBIlCgVtb2NrcxgDIAEoCzIWLnBhd2wuYXBpLnYxLlRlc3RNb2NrcxIfCgRyZWFkGAQgASgLMhEucGF3bC5hcGkudjEuUmVhZCKHAgoJVGVzdE1vY2tzEjAKBXRhc2tzGAEgAygLMiEucGF3bC5hcGkudjEuVGVzdE1vY2tzLlRhc2tzRW50cnkSNgoIY2hpbGRyZW4YAiADKAsyJC5wYXdsLmFwaS52MS5UZXN0TW9ja3MuQ2hpbGRyZW5FbnRyeRpHCgpUYXNrc0VudHJ5EgsKA2tleRgBIAEoCRIoCgV2YWx1ZRgCIAEoCzIZLnBhd2wuYXBpLnYxLlRlc3RBdHRlbXB0czoCOAEaRwoNQ2hpbGRyZW5FbnRyeRILCgNrZXkYASABKAkSJQoFdmFsdWUYAiABKAsyFi5wYXdsLmFwaS52MS5UZXN0TW9ja3M6AjgBIjoKDFRlc3RBdHRlbXB0cxIqCghhdHRlbXB0cxgBIAMoCzIYLnBhd2wuYXBpLnYxLlRlc3RBdHRlbXB0IoIBCgtUZXN0QXR0ZW1wdBIoCgZzdGF0dXMYASABKA4yGC5wYXdsLmFwaS52MS5UYXNrLlN0YXR1cxIOCgZvdXRwdXQYAiABKAkSDgoGcmVhc29uGAMgASgJEhQKDHF1ZXVlX21pbGxpcxgEIAEoAxITCgt3b3JrX21pbGxpcxgFIAEoAyKWAQoWVGVzdERlZmluaXRpb25SZXNwb25zZRIpCglleGVjdXRpb24YASABKAsyFi5wYXdsLmFwaS52MS5FeGVjdXRpb24SIAoFdGFza3MYAiADKAsyES5wYXdsLmFwaS52MS5UYXNrEiIKB3dhaXRpbmcYAyADKAsyES5wYXdsLmFwaS52MS5UYXNrEgsKA2N1dBgEIAEoCCJWChRHZXREZWZpbml0aW9uUmVxdWVzdBIMCgRuYW1lGAEgASgJEg8KB3ZlcnNpb24YAiABKAUSHwoEcmVhZBgDIAEoCzIRLnBhd2wuYXBpLnYxLlJlYWQiVgoVR2V0RGVmaW5pdGlvblJlc3BvbnNlEisKCmRlZmluaXRpb24YASABKAsyFy5wYXdsLmFwaS52MS5EZWZpbml0aW9uEhAKCHBvc2l0aW9uGAIgASgJIjkKFkxpc3REZWZpbml0aW9uc1JlcXVlc3QSHwoEcmVhZBgBIAEoCzIRLnBhd2wuYXBpLnYxLlJlYWQiWQoXTGlzdERlZmluaXRpb25zUmVzcG9uc2USLAoLZGVmaW5pdGlvbnMYASADKAsyFy5wYXdsLmFwaS52MS5EZWZpbml0aW9uEhAKCHBvc2l0aW9uGAIgASgJIkwKF0RlbGV0ZURlZmluaXRpb25SZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHdmVyc2lvbhgCIAEoBRISCgpyZXF1ZXN0X2lkGAMgASgJIiwKGERlbGV0ZURlZmluaXRpb25SZXNwb25zZRIQCghwb3NpdGlvbhgBIAEoCSJDChJHZXRUYXNrVHlwZVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIfCgRyZWFkGAIgASgLMhEucGF3bC5hcGkudjEuUmVhZCJRChNHZXRUYXNrVHlwZVJlc3BvbnNlEigKCXRhc2tfdHlwZRgBIAEoCzIVLnBhd2wuYXBpLnYxLlRhc2tUeXBlEhAKCHBvc2l0aW9uGAIgASgJIjcKFExpc3RUYXNrVHlwZXNSZXF1ZXN0Eh8KBHJlYWQYASABKAsyES5wYXdsLmFwaS52MS5SZWFkIlQKFUxpc3RUYXNrVHlwZXNSZXNwb25zZRIpCgp0YXNrX3R5cGVzGAEgAygLMhUucGF3bC5hcGkudjEuVGFza1R5cGUSEAoIcG9zaXRpb24YAiABKAkibwoVRGVsZXRlVGFza1R5cGVSZXF1ZXN0EgwKBG5hbWUYASABKAkSEgoKcmVxdWVzdF9pZBgCIAEoCRITCgtpZl9yZXZpc2lvbhgDIAEoBRIOCgZyZWFzb24YBCABKAkSDwoHZHJ5X3J1bhgFIAEoCCJpChZEZWxldGVUYXNrVHlwZVJlc3BvbnNlEhAKCHBvc2l0aW9uGAEgASgJEhAKCHJldmlzaW9uGAIgASgFEisKB3ByZXZpZXcYAyABKAsyGi5wYXdsLmFwaS52MS5DaGFuZ2VQcmV2aWV3InQKGERlZmluaXRpb25IaXN0b3J5UmVxdWVzdBIpCgRraW5kGAEgASgOMhsucGF3bC5hcGkudjEuRGVmaW5pdGlvbktpbmQSDAoEbmFtZRgCIAEoCRIfCgRyZWFkGAMgASgLMhEucGF3bC5hcGkudjEuUmVhZCJXChlEZWZpbml0aW9uSGlzdG9yeVJlc3BvbnNlEigKCXJldmlzaW9ucxgBIAMoCzIVLnBhd2wuYXBpLnYxLlJldmlzaW9uEhAKCHBvc2l0aW9uGAIgASgJIrMBChlSb2xsYmFja0RlZmluaXRpb25SZXF1ZXN0EikKBGtpbmQYASABKA4yGy5wYXdsLmFwaS52MS5EZWZpbml0aW9uS2luZBIMCgRuYW1lGAIgASgJEhMKC3RvX3JldmlzaW9uGAMgASgFEhMKC2lmX3JldmlzaW9uGAQgASgFEg4KBnJlYXNvbhgFIAEoCRIPCgdkcnlfcnVuGAYgASgIEhIKCnJlcXVlc3RfaWQYByABKAkigAEKGlJvbGxiYWNrRGVmaW5pdGlvblJlc3BvbnNlEhAKCHBvc2l0aW9uGAEgASgJEhAKCHJldmlzaW9uGAIgASgFEhEKCXVuY2hhbmdlZBgDIAEoCBIrCgdwcmV2aWV3GAQgASgLMhoucGF3bC5hcGkudjEuQ2hhbmdlUHJldmlldypaCg5EZWZpbml0aW9uS2luZBIfChtERUZJTklUSU9OX0tJTkRfVU5TUEVDSUZJRUQQABIMCghXT1JLRkxPVxABEg0KCVRBU0tfVFlQRRACEgoKBlBPTElDWRADMuwHChFEZWZpbml0aW9uU2VydmljZRJSCgVBcHBseRIjLnBhd2wuYXBpLnYxLkFwcGx5RGVmaW5pdGlvblJlcXVlc3QaJC5wYXdsLmFwaS52MS5BcHBseURlZmluaXRpb25SZXNwb25zZRJgCghWYWxpZGF0ZRImLnBhd2wuYXBpLnYxLlZhbGlkYXRlRGVmaW5pdGlvblJlcXVlc3QaJy5wYXdsLmFwaS52MS5WYWxpZGF0ZURlZmluaXRpb25SZXNwb25zZSIDkAIBElQKBFRlc3QSIi5wYXdsLmFwaS52MS5UZXN0RGVmaW5pdGlvblJlcXVlc3QaIy5wYXdsLmFwaS52MS5UZXN0RGVmaW5pdGlvblJlc3BvbnNlIgOQAgESUQoDR2V0EiEucGF3bC5hcGkudjEuR2V0RGVmaW5pdGlvblJlcXVlc3QaIi5wYXdsLmFwaS52MS5HZXREZWZpbml0aW9uUmVzcG9uc2UiA5ACARJWCgRMaXN0EiMucGF3bC5hcGkudjEuTGlzdERlZmluaXRpb25zUmVxdWVzdBokLnBhd2wuYXBpLnYxLkxpc3REZWZpbml0aW9uc1Jlc3BvbnNlIgOQAgESVQoGRGVsZXRlEiQucGF3bC5hcGkudjEuRGVsZXRlRGVmaW5pdGlvblJlcXVlc3QaJS5wYXdsLmFwaS52MS5EZWxldGVEZWZpbml0aW9uUmVzcG9uc2USVQoLR2V0VGFza1R5cGUSHy5wYXdsLmFwaS52MS5HZXRUYXNrVHlwZVJlcXVlc3QaIC5wYXdsLmFwaS52MS5HZXRUYXNrVHlwZVJlc3BvbnNlIgOQAgESWwoNTGlzdFRhc2tUeXBlcxIhLnBhd2wuYXBpLnYxLkxpc3RUYXNrVHlwZXNSZXF1ZXN0GiIucGF3bC5hcGkudjEuTGlzdFRhc2tUeXBlc1Jlc3BvbnNlIgOQAgESWQoORGVsZXRlVGFza1R5cGUSIi5wYXdsLmFwaS52MS5EZWxldGVUYXNrVHlwZVJlcXVlc3QaIy5wYXdsLmFwaS52MS5EZWxldGVUYXNrVHlwZVJlc3BvbnNlEl0KB0hpc3RvcnkSJS5wYXdsLmFwaS52MS5EZWZpbml0aW9uSGlzdG9yeVJlcXVlc3QaJi5wYXdsLmFwaS52MS5EZWZpbml0aW9uSGlzdG9yeVJlc3BvbnNlIgOQAgESWwoIUm9sbGJhY2sSJi5wYXdsLmFwaS52MS5Sb2xsYmFja0RlZmluaXRpb25SZXF1ZXN0GicucGF3bC5hcGkudjEuUm9sbGJhY2tEZWZpbml0aW9uUmVzcG9uc2VCNFoyZ2l0aHViLmNvbS9wYXdsaHEvcGF3bC9wcm90by9nZW4vcGF3bC9hcGkvdjE7YXBpdjFiBnByb3RvMw", [file_google_protobuf_timestamp, file_pawl_api_v1_common, file_pawl_api_v1_execution, file_pawl_api_v1_policy, file_pawl_api_v1_task]);
+  fileDesc("ChxwYXdsL2FwaS92MS9kZWZpbml0aW9uLnByb3RvEgtwYXdsLmFwaS52MSK+AQoKRGVmaW5pdGlvbhIMCgRuYW1lGAEgASgJEg8KB3ZlcnNpb24YAiABKAUSKwoHY3JlYXRlZBgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASKwoHdXBkYXRlZBgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDgoGc291cmNlGAUgASgJEhEKCXRvb2xfbmFtZRgGIAEoCRIUCgx0b29sX3Byb2JsZW0YByABKAkilAEKCFRhc2tUeXBlEgwKBG5hbWUYASABKAkSKwoHY3JlYXRlZBgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASKwoHdXBkYXRlZBgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDgoGc291cmNlGAQgASgJEhAKCHJldmlzaW9uGAUgASgFItoBCghSZXZpc2lvbhIQCghyZXZpc2lvbhgBIAEoBRIrCgdjcmVhdGVkGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIKCgJieRgDIAEoCRIOCgZyZWFzb24YBCABKAkSEgoKYXNfZGVmYXVsdBgFIAEoCBIPCgdkZWxldGVkGAYgASgIEg4KBnNvdXJjZRgHIAEoCRImCgRkaWZmGAggAygLMhgucGF3bC5hcGkudjEuRmllbGRDaGFuZ2USFgoOZGlmZl90cnVuY2F0ZWQYCSABKAgirAEKFkFwcGx5RGVmaW5pdGlvblJlcXVlc3QSDgoGc291cmNlGAEgASgJEhEKCW92ZXJ3cml0ZRgCIAEoCBISCgpyZXF1ZXN0X2lkGAMgASgJEhMKC2lmX3JldmlzaW9uGAQgASgFEhEKCWlmX2Fic2VudBgFIAEoCBISCgphc19kZWZhdWx0GAYgASgIEg4KBnJlYXNvbhgHIAEoCRIPCgdkcnlfcnVuGAggASgIIpsCChdBcHBseURlZmluaXRpb25SZXNwb25zZRIMCgRuYW1lGAEgASgJEg8KB3ZlcnNpb24YAiABKAUSKQoEa2luZBgDIAEoDjIbLnBhd2wuYXBpLnYxLkRlZmluaXRpb25LaW5kEhAKCHBvc2l0aW9uGAQgASgJEiYKCHdhcm5pbmdzGAUgAygLMhQucGF3bC5hcGkudjEuUHJvYmxlbRIQCghyZXZpc2lvbhgGIAEoBRIRCgl1bmNoYW5nZWQYByABKAgSDwoHc2tpcHBlZBgIIAEoCBIrCgdwcmV2aWV3GAkgASgLMhoucGF3bC5hcGkudjEuQ2hhbmdlUHJldmlldxIZChFza2lwcGVkX2RvY3VtZW50cxgKIAMoCSIrChlWYWxpZGF0ZURlZmluaXRpb25SZXF1ZXN0Eg4KBnNvdXJjZRgBIAEoCSK2AQoaVmFsaWRhdGVEZWZpbml0aW9uUmVzcG9uc2USJgoIcHJvYmxlbXMYASADKAsyFC5wYXdsLmFwaS52MS5Qcm9ibGVtEikKBGtpbmQYAiABKA4yGy5wYXdsLmFwaS52MS5EZWZpbml0aW9uS2luZBIMCgRuYW1lGAMgASgJEg8KB3ZlcnNpb24YBCABKAUSJgoId2FybmluZ3MYBSADKAsyFC5wYXdsLmFwaS52MS5Qcm9ibGVtIqMBChVUZXN0RGVmaW5pdGlvblJlcXVlc3QSDwoHc291cmNlcxgBIAMoCRIxCgVzdGFydBgCIAEoCzIiLnBhd2wuYXBpLnYxLlN0YXJ0RXhlY3V0aW9uUmVxdWVzdBIlCgVtb2NrcxgDIAEoCzIWLnBhd2wuYXBpLnYxLlRlc3RNb2NrcxIfCgRyZWFkGAQgASgLMhEucGF3bC5hcGkudjEuUmVhZCKHAgoJVGVzdE1vY2tzEjAKBXRhc2tzGAEgAygLMiEucGF3bC5hcGkudjEuVGVzdE1vY2tzLlRhc2tzRW50cnkSNgoIY2hpbGRyZW4YAiADKAsyJC5wYXdsLmFwaS52MS5UZXN0TW9ja3MuQ2hpbGRyZW5FbnRyeRpHCgpUYXNrc0VudHJ5EgsKA2tleRgBIAEoCRIoCgV2YWx1ZRgCIAEoCzIZLnBhd2wuYXBpLnYxLlRlc3RBdHRlbXB0czoCOAEaRwoNQ2hpbGRyZW5FbnRyeRILCgNrZXkYASABKAkSJQoFdmFsdWUYAiABKAsyFi5wYXdsLmFwaS52MS5UZXN0TW9ja3M6AjgBIjoKDFRlc3RBdHRlbXB0cxIqCghhdHRlbXB0cxgBIAMoCzIYLnBhd2wuYXBpLnYxLlRlc3RBdHRlbXB0IoIBCgtUZXN0QXR0ZW1wdBIoCgZzdGF0dXMYASABKA4yGC5wYXdsLmFwaS52MS5UYXNrLlN0YXR1cxIOCgZvdXRwdXQYAiABKAkSDgoGcmVhc29uGAMgASgJEhQKDHF1ZXVlX21pbGxpcxgEIAEoAxITCgt3b3JrX21pbGxpcxgFIAEoAyKWAQoWVGVzdERlZmluaXRpb25SZXNwb25zZRIpCglleGVjdXRpb24YASABKAsyFi5wYXdsLmFwaS52MS5FeGVjdXRpb24SIAoFdGFza3MYAiADKAsyES5wYXdsLmFwaS52MS5UYXNrEiIKB3dhaXRpbmcYAyADKAsyES5wYXdsLmFwaS52MS5UYXNrEgsKA2N1dBgEIAEoCCJWChRHZXREZWZpbml0aW9uUmVxdWVzdBIMCgRuYW1lGAEgASgJEg8KB3ZlcnNpb24YAiABKAUSHwoEcmVhZBgDIAEoCzIRLnBhd2wuYXBpLnYxLlJlYWQiVgoVR2V0RGVmaW5pdGlvblJlc3BvbnNlEisKCmRlZmluaXRpb24YASABKAsyFy5wYXdsLmFwaS52MS5EZWZpbml0aW9uEhAKCHBvc2l0aW9uGAIgASgJIjkKFkxpc3REZWZpbml0aW9uc1JlcXVlc3QSHwoEcmVhZBgBIAEoCzIRLnBhd2wuYXBpLnYxLlJlYWQiWQoXTGlzdERlZmluaXRpb25zUmVzcG9uc2USLAoLZGVmaW5pdGlvbnMYASADKAsyFy5wYXdsLmFwaS52MS5EZWZpbml0aW9uEhAKCHBvc2l0aW9uGAIgASgJIkwKF0RlbGV0ZURlZmluaXRpb25SZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHdmVyc2lvbhgCIAEoBRISCgpyZXF1ZXN0X2lkGAMgASgJIiwKGERlbGV0ZURlZmluaXRpb25SZXNwb25zZRIQCghwb3NpdGlvbhgBIAEoCSJlChJHZXRUYXNrVHlwZVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIfCgRyZWFkGAIgASgLMhEucGF3bC5hcGkudjEuUmVhZBIRCgllZmZlY3RpdmUYAyABKAgSDQoFYnVpbGQYBCABKAkiswEKE0dldFRhc2tUeXBlUmVzcG9uc2USKAoJdGFza190eXBlGAEgASgLMhUucGF3bC5hcGkudjEuVGFza1R5cGUSEAoIcG9zaXRpb24YAiABKAkSEQoJZWZmZWN0aXZlGAMgASgIEg0KBWJ1aWxkGAQgASgJEhIKCm92ZXJyaWRkZW4YBSABKAgSKgoIZGVjbGFyZWQYBiADKAsyGC5wYXdsLmFwaS52MS5TdGVwT3B0aW9ucyIsCgtTdGVwT3B0aW9ucxINCgVidWlsZBgBIAEoCRIOCgZzb3VyY2UYAiABKAkiNwoUTGlzdFRhc2tUeXBlc1JlcXVlc3QSHwoEcmVhZBgBIAEoCzIRLnBhd2wuYXBpLnYxLlJlYWQiVAoVTGlzdFRhc2tUeXBlc1Jlc3BvbnNlEikKCnRhc2tfdHlwZXMYASADKAsyFS5wYXdsLmFwaS52MS5UYXNrVHlwZRIQCghwb3NpdGlvbhgCIAEoCSJvChVEZWxldGVUYXNrVHlwZVJlcXVlc3QSDAoEbmFtZRgBIAEoCRISCgpyZXF1ZXN0X2lkGAIgASgJEhMKC2lmX3JldmlzaW9uGAMgASgFEg4KBnJlYXNvbhgEIAEoCRIPCgdkcnlfcnVuGAUgASgIImkKFkRlbGV0ZVRhc2tUeXBlUmVzcG9uc2USEAoIcG9zaXRpb24YASABKAkSEAoIcmV2aXNpb24YAiABKAUSKwoHcHJldmlldxgDIAEoCzIaLnBhd2wuYXBpLnYxLkNoYW5nZVByZXZpZXcidAoYRGVmaW5pdGlvbkhpc3RvcnlSZXF1ZXN0EikKBGtpbmQYASABKA4yGy5wYXdsLmFwaS52MS5EZWZpbml0aW9uS2luZBIMCgRuYW1lGAIgASgJEh8KBHJlYWQYAyABKAsyES5wYXdsLmFwaS52MS5SZWFkIlcKGURlZmluaXRpb25IaXN0b3J5UmVzcG9uc2USKAoJcmV2aXNpb25zGAEgAygLMhUucGF3bC5hcGkudjEuUmV2aXNpb24SEAoIcG9zaXRpb24YAiABKAkiswEKGVJvbGxiYWNrRGVmaW5pdGlvblJlcXVlc3QSKQoEa2luZBgBIAEoDjIbLnBhd2wuYXBpLnYxLkRlZmluaXRpb25LaW5kEgwKBG5hbWUYAiABKAkSEwoLdG9fcmV2aXNpb24YAyABKAUSEwoLaWZfcmV2aXNpb24YBCABKAUSDgoGcmVhc29uGAUgASgJEg8KB2RyeV9ydW4YBiABKAgSEgoKcmVxdWVzdF9pZBgHIAEoCSKoAQoaUm9sbGJhY2tEZWZpbml0aW9uUmVzcG9uc2USEAoIcG9zaXRpb24YASABKAkSEAoIcmV2aXNpb24YAiABKAUSEQoJdW5jaGFuZ2VkGAMgASgIEisKB3ByZXZpZXcYBCABKAsyGi5wYXdsLmFwaS52MS5DaGFuZ2VQcmV2aWV3EiYKCHdhcm5pbmdzGAUgAygLMhQucGF3bC5hcGkudjEuUHJvYmxlbSpaCg5EZWZpbml0aW9uS2luZBIfChtERUZJTklUSU9OX0tJTkRfVU5TUEVDSUZJRUQQABIMCghXT1JLRkxPVxABEg0KCVRBU0tfVFlQRRACEgoKBlBPTElDWRADMuwHChFEZWZpbml0aW9uU2VydmljZRJSCgVBcHBseRIjLnBhd2wuYXBpLnYxLkFwcGx5RGVmaW5pdGlvblJlcXVlc3QaJC5wYXdsLmFwaS52MS5BcHBseURlZmluaXRpb25SZXNwb25zZRJgCghWYWxpZGF0ZRImLnBhd2wuYXBpLnYxLlZhbGlkYXRlRGVmaW5pdGlvblJlcXVlc3QaJy5wYXdsLmFwaS52MS5WYWxpZGF0ZURlZmluaXRpb25SZXNwb25zZSIDkAIBElQKBFRlc3QSIi5wYXdsLmFwaS52MS5UZXN0RGVmaW5pdGlvblJlcXVlc3QaIy5wYXdsLmFwaS52MS5UZXN0RGVmaW5pdGlvblJlc3BvbnNlIgOQAgESUQoDR2V0EiEucGF3bC5hcGkudjEuR2V0RGVmaW5pdGlvblJlcXVlc3QaIi5wYXdsLmFwaS52MS5HZXREZWZpbml0aW9uUmVzcG9uc2UiA5ACARJWCgRMaXN0EiMucGF3bC5hcGkudjEuTGlzdERlZmluaXRpb25zUmVxdWVzdBokLnBhd2wuYXBpLnYxLkxpc3REZWZpbml0aW9uc1Jlc3BvbnNlIgOQAgESVQoGRGVsZXRlEiQucGF3bC5hcGkudjEuRGVsZXRlRGVmaW5pdGlvblJlcXVlc3QaJS5wYXdsLmFwaS52MS5EZWxldGVEZWZpbml0aW9uUmVzcG9uc2USVQoLR2V0VGFza1R5cGUSHy5wYXdsLmFwaS52MS5HZXRUYXNrVHlwZVJlcXVlc3QaIC5wYXdsLmFwaS52MS5HZXRUYXNrVHlwZVJlc3BvbnNlIgOQAgESWwoNTGlzdFRhc2tUeXBlcxIhLnBhd2wuYXBpLnYxLkxpc3RUYXNrVHlwZXNSZXF1ZXN0GiIucGF3bC5hcGkudjEuTGlzdFRhc2tUeXBlc1Jlc3BvbnNlIgOQAgESWQoORGVsZXRlVGFza1R5cGUSIi5wYXdsLmFwaS52MS5EZWxldGVUYXNrVHlwZVJlcXVlc3QaIy5wYXdsLmFwaS52MS5EZWxldGVUYXNrVHlwZVJlc3BvbnNlEl0KB0hpc3RvcnkSJS5wYXdsLmFwaS52MS5EZWZpbml0aW9uSGlzdG9yeVJlcXVlc3QaJi5wYXdsLmFwaS52MS5EZWZpbml0aW9uSGlzdG9yeVJlc3BvbnNlIgOQAgESWwoIUm9sbGJhY2sSJi5wYXdsLmFwaS52MS5Sb2xsYmFja0RlZmluaXRpb25SZXF1ZXN0GicucGF3bC5hcGkudjEuUm9sbGJhY2tEZWZpbml0aW9uUmVzcG9uc2VCNFoyZ2l0aHViLmNvbS9wYXdsaHEvcGF3bC9wcm90by9nZW4vcGF3bC9hcGkvdjE7YXBpdjFiBnByb3RvMw", [file_google_protobuf_timestamp, file_pawl_api_v1_common, file_pawl_api_v1_execution, file_pawl_api_v1_policy, file_pawl_api_v1_task]);
 
 /**
  * Definition is a registered workflow definition.
@@ -291,7 +291,7 @@ export type ApplyDefinitionResponse = Message<"pawl.api.v1.ApplyDefinitionRespon
 
   /**
    * Probable mistakes that do not prevent registration, such as a failureWorkflow that is not
-   * registered.
+   * registered, or a task type that replaces options in a step's code.
    *
    * @generated from field: repeated pawl.api.v1.Problem warnings = 5;
    */
@@ -717,6 +717,21 @@ export type GetTaskTypeRequest = Message<"pawl.api.v1.GetTaskTypeRequest"> & {
    * @generated from field: pawl.api.v1.Read read = 2;
    */
   read?: Read | undefined;
+
+  /**
+   * Return the options that apply to the step: a task type from a document, or else the first item of
+   * GetTaskTypeResponse.declared.
+   *
+   * @generated from field: bool effective = 3;
+   */
+  effective: boolean;
+
+  /**
+   * Return the options that apply to the step on this build. It implies effective.
+   *
+   * @generated from field: string build = 4;
+   */
+  build: string;
 };
 
 /**
@@ -739,6 +754,35 @@ export type GetTaskTypeResponse = Message<"pawl.api.v1.GetTaskTypeResponse"> & {
    * @generated from field: string position = 2;
    */
   position: string;
+
+  /**
+   * The source has the effective options. A node of an earlier release does not set this field.
+   *
+   * @generated from field: bool effective = 3;
+   */
+  effective: boolean;
+
+  /**
+   * The build whose code declares the source. It is empty for a registered task type.
+   *
+   * @generated from field: string build = 4;
+   */
+  build: string;
+
+  /**
+   * The task type comes from a document, so it replaces all options in declared.
+   *
+   * @generated from field: bool overridden = 5;
+   */
+  overridden: boolean;
+
+  /**
+   * The step's options in all code that may still run it. The code that receives the step's remote
+   * calls comes first, followed by workers without a build, current builds and canaries.
+   *
+   * @generated from field: repeated pawl.api.v1.StepOptions declared = 6;
+   */
+  declared: StepOptions[];
 };
 
 /**
@@ -747,6 +791,34 @@ export type GetTaskTypeResponse = Message<"pawl.api.v1.GetTaskTypeResponse"> & {
  */
 export const GetTaskTypeResponseSchema: GenMessage<GetTaskTypeResponse> = /*@__PURE__*/
   messageDesc(file_pawl_api_v1_definition, 19);
+
+/**
+ * StepOptions holds the options that code declares for a step.
+ *
+ * @generated from message pawl.api.v1.StepOptions
+ */
+export type StepOptions = Message<"pawl.api.v1.StepOptions"> & {
+  /**
+   * Empty for workers without a build.
+   *
+   * @generated from field: string build = 1;
+   */
+  build: string;
+
+  /**
+   * A task type document. Omitted fields have their defaults.
+   *
+   * @generated from field: string source = 2;
+   */
+  source: string;
+};
+
+/**
+ * Describes the message pawl.api.v1.StepOptions.
+ * Use `create(StepOptionsSchema)` to create a new message.
+ */
+export const StepOptionsSchema: GenMessage<StepOptions> = /*@__PURE__*/
+  messageDesc(file_pawl_api_v1_definition, 20);
 
 /**
  * @generated from message pawl.api.v1.ListTaskTypesRequest
@@ -763,7 +835,7 @@ export type ListTaskTypesRequest = Message<"pawl.api.v1.ListTaskTypesRequest"> &
  * Use `create(ListTaskTypesRequestSchema)` to create a new message.
  */
 export const ListTaskTypesRequestSchema: GenMessage<ListTaskTypesRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_definition, 20);
+  messageDesc(file_pawl_api_v1_definition, 21);
 
 /**
  * @generated from message pawl.api.v1.ListTaskTypesResponse
@@ -785,7 +857,7 @@ export type ListTaskTypesResponse = Message<"pawl.api.v1.ListTaskTypesResponse">
  * Use `create(ListTaskTypesResponseSchema)` to create a new message.
  */
 export const ListTaskTypesResponseSchema: GenMessage<ListTaskTypesResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_definition, 21);
+  messageDesc(file_pawl_api_v1_definition, 22);
 
 /**
  * @generated from message pawl.api.v1.DeleteTaskTypeRequest
@@ -828,7 +900,7 @@ export type DeleteTaskTypeRequest = Message<"pawl.api.v1.DeleteTaskTypeRequest">
  * Use `create(DeleteTaskTypeRequestSchema)` to create a new message.
  */
 export const DeleteTaskTypeRequestSchema: GenMessage<DeleteTaskTypeRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_definition, 22);
+  messageDesc(file_pawl_api_v1_definition, 23);
 
 /**
  * @generated from message pawl.api.v1.DeleteTaskTypeResponse
@@ -859,7 +931,7 @@ export type DeleteTaskTypeResponse = Message<"pawl.api.v1.DeleteTaskTypeResponse
  * Use `create(DeleteTaskTypeResponseSchema)` to create a new message.
  */
 export const DeleteTaskTypeResponseSchema: GenMessage<DeleteTaskTypeResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_definition, 23);
+  messageDesc(file_pawl_api_v1_definition, 24);
 
 /**
  * @generated from message pawl.api.v1.DefinitionHistoryRequest
@@ -888,7 +960,7 @@ export type DefinitionHistoryRequest = Message<"pawl.api.v1.DefinitionHistoryReq
  * Use `create(DefinitionHistoryRequestSchema)` to create a new message.
  */
 export const DefinitionHistoryRequestSchema: GenMessage<DefinitionHistoryRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_definition, 24);
+  messageDesc(file_pawl_api_v1_definition, 25);
 
 /**
  * @generated from message pawl.api.v1.DefinitionHistoryResponse
@@ -910,7 +982,7 @@ export type DefinitionHistoryResponse = Message<"pawl.api.v1.DefinitionHistoryRe
  * Use `create(DefinitionHistoryResponseSchema)` to create a new message.
  */
 export const DefinitionHistoryResponseSchema: GenMessage<DefinitionHistoryResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_definition, 25);
+  messageDesc(file_pawl_api_v1_definition, 26);
 
 /**
  * @generated from message pawl.api.v1.RollbackDefinitionRequest
@@ -967,7 +1039,7 @@ export type RollbackDefinitionRequest = Message<"pawl.api.v1.RollbackDefinitionR
  * Use `create(RollbackDefinitionRequestSchema)` to create a new message.
  */
 export const RollbackDefinitionRequestSchema: GenMessage<RollbackDefinitionRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_definition, 26);
+  messageDesc(file_pawl_api_v1_definition, 27);
 
 /**
  * @generated from message pawl.api.v1.RollbackDefinitionResponse
@@ -998,6 +1070,13 @@ export type RollbackDefinitionResponse = Message<"pawl.api.v1.RollbackDefinition
    * @generated from field: pawl.api.v1.ChangePreview preview = 4;
    */
   preview?: ChangePreview | undefined;
+
+  /**
+   * The options in a step's code that the restored task type replaces.
+   *
+   * @generated from field: repeated pawl.api.v1.Problem warnings = 5;
+   */
+  warnings: Problem[];
 };
 
 /**
@@ -1005,7 +1084,7 @@ export type RollbackDefinitionResponse = Message<"pawl.api.v1.RollbackDefinition
  * Use `create(RollbackDefinitionResponseSchema)` to create a new message.
  */
 export const RollbackDefinitionResponseSchema: GenMessage<RollbackDefinitionResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_definition, 27);
+  messageDesc(file_pawl_api_v1_definition, 28);
 
 /**
  * DefinitionKind identifies the type of a document.
@@ -1118,7 +1197,7 @@ export const DefinitionService: GenService<{
     output: typeof DeleteDefinitionResponseSchema;
   },
   /**
-   * GetTaskType returns a task type, as it was registered.
+   * GetTaskType returns a task type as it was registered, or the effective options of a step.
    *
    * @generated from rpc pawl.api.v1.DefinitionService.GetTaskType
    */

@@ -109,7 +109,7 @@ type Build struct {
 	// The declared functions and steps that no connected worker of the build serves. It is empty for a
 	// serverless build.
 	Unserved []string `protobuf:"bytes,12,rep,name=unserved,proto3" json:"unserved,omitempty"`
-	// All executions that have finished on the build.
+	// All executions that have finished on the build, and its open executions.
 	Total *BuildOutcomes `protobuf:"bytes,13,opt,name=total,proto3" json:"total,omitempty"`
 	// Those that began after recent_since, which is the start of the application's latest canary. Use
 	// them to compare the canary with the current build.
@@ -126,9 +126,16 @@ type Build struct {
 	// The build is not drained while such work exists. Set by List and Get.
 	Blockers []string `protobuf:"bytes,19,rep,name=blockers,proto3" json:"blockers,omitempty"`
 	// Set by List and Get for a serverless build.
-	Waker         *Waker `protobuf:"bytes,30,opt,name=waker,proto3" json:"waker,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Waker *Waker `protobuf:"bytes,30,opt,name=waker,proto3" json:"waker,omitempty"`
+	// For a canary: a larger share of its recent executions has failed, stalled or parked than on the
+	// current build.
+	Unhealthy bool `protobuf:"varint,40,opt,name=unhealthy,proto3" json:"unhealthy,omitempty"`
+	// For a canary: its steps have callers outside the application, whose calls stay on the current build.
+	MissesOutsideCalls bool `protobuf:"varint,41,opt,name=misses_outside_calls,json=missesOutsideCalls,proto3" json:"misses_outside_calls,omitempty"`
+	// The counts of stalled and parked executions are lower bounds, because there are too many to read.
+	StallsTruncated bool `protobuf:"varint,42,opt,name=stalls_truncated,json=stallsTruncated,proto3" json:"stalls_truncated,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Build) Reset() {
@@ -301,7 +308,28 @@ func (x *Build) GetWaker() *Waker {
 	return nil
 }
 
-// BuildOutcomes summarizes finished executions.
+func (x *Build) GetUnhealthy() bool {
+	if x != nil {
+		return x.Unhealthy
+	}
+	return false
+}
+
+func (x *Build) GetMissesOutsideCalls() bool {
+	if x != nil {
+		return x.MissesOutsideCalls
+	}
+	return false
+}
+
+func (x *Build) GetStallsTruncated() bool {
+	if x != nil {
+		return x.StallsTruncated
+	}
+	return false
+}
+
+// BuildOutcomes summarizes the executions of a build.
 type BuildOutcomes struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Completed int64                  `protobuf:"varint,1,opt,name=completed,proto3" json:"completed,omitempty"`
@@ -312,8 +340,14 @@ type BuildOutcomes struct {
 	FailureRate float64 `protobuf:"fixed64,4,opt,name=failure_rate,json=failureRate,proto3" json:"failure_rate,omitempty"`
 	// The mean duration of the completed executions.
 	MeanDurationMillis int64 `protobuf:"varint,5,opt,name=mean_duration_millis,json=meanDurationMillis,proto3" json:"mean_duration_millis,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// The executions that have not finished, including the stalled and parked ones.
+	Open int64 `protobuf:"varint,6,opt,name=open,proto3" json:"open,omitempty"`
+	// The open executions that are stalled, and have no parked call.
+	Stalled int64 `protobuf:"varint,7,opt,name=stalled,proto3" json:"stalled,omitempty"`
+	// The open executions that have a parked call.
+	Parked        int64 `protobuf:"varint,8,opt,name=parked,proto3" json:"parked,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BuildOutcomes) Reset() {
@@ -377,6 +411,27 @@ func (x *BuildOutcomes) GetFailureRate() float64 {
 func (x *BuildOutcomes) GetMeanDurationMillis() int64 {
 	if x != nil {
 		return x.MeanDurationMillis
+	}
+	return 0
+}
+
+func (x *BuildOutcomes) GetOpen() int64 {
+	if x != nil {
+		return x.Open
+	}
+	return 0
+}
+
+func (x *BuildOutcomes) GetStalled() int64 {
+	if x != nil {
+		return x.Stalled
+	}
+	return 0
+}
+
+func (x *BuildOutcomes) GetParked() int64 {
+	if x != nil {
+		return x.Parked
 	}
 	return 0
 }
@@ -526,9 +581,12 @@ type PromoteBuildRequest struct {
 	Take      bool   `protobuf:"varint,4,opt,name=take,proto3" json:"take,omitempty"`
 	RequestId string `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// Check the promotion, and change nothing.
-	DryRun        bool `protobuf:"varint,6,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	DryRun bool `protobuf:"varint,6,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// Promote the build even if some of its queues have no worker, and do not probe its endpoint. Unlike
+	// force, this keeps the check for removed names. Use it for workers that scale to zero.
+	SkipWorkerCheck bool `protobuf:"varint,20,opt,name=skip_worker_check,json=skipWorkerCheck,proto3" json:"skip_worker_check,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *PromoteBuildRequest) Reset() {
@@ -603,12 +661,20 @@ func (x *PromoteBuildRequest) GetDryRun() bool {
 	return false
 }
 
+func (x *PromoteBuildRequest) GetSkipWorkerCheck() bool {
+	if x != nil {
+		return x.SkipWorkerCheck
+	}
+	return false
+}
+
 type PromoteBuildResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Build *Build                 `protobuf:"bytes,1,opt,name=build,proto3" json:"build,omitempty"`
 	// The builds that no longer receive new executions because of this promotion.
 	Replaced []string `protobuf:"bytes,2,rep,name=replaced,proto3" json:"replaced,omitempty"`
-	// Declarations that are not in effect, and names that only the previous build declares.
+	// Declarations that are not in effect, names that only the previous build declares, and the problems
+	// of a canary.
 	Warnings      []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	Position      string   `protobuf:"bytes,4,opt,name=position,proto3" json:"position,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1000,7 +1066,7 @@ var File_pawl_api_v1_build_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_build_proto_rawDesc = "" +
 	"\n" +
-	"\x17pawl/api/v1/build.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x17pawl/api/v1/drain.proto\x1a\x1apawl/api/v1/function.proto\x1a\x17pawl/api/v1/waker.proto\"\xd1\x06\n" +
+	"\x17pawl/api/v1/build.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x17pawl/api/v1/drain.proto\x1a\x1apawl/api/v1/function.proto\x1a\x17pawl/api/v1/waker.proto\"\xcc\a\n" +
 	"\x05Build\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\vapplication\x18\x02 \x01(\tR\vapplication\x121\n" +
@@ -1025,7 +1091,10 @@ const file_pawl_api_v1_build_proto_rawDesc = "" +
 	"unassigned\x18\x12 \x01(\x03R\n" +
 	"unassigned\x12\x1a\n" +
 	"\bblockers\x18\x13 \x03(\tR\bblockers\x12(\n" +
-	"\x05waker\x18\x1e \x01(\v2\x12.pawl.api.v1.WakerR\x05waker\"d\n" +
+	"\x05waker\x18\x1e \x01(\v2\x12.pawl.api.v1.WakerR\x05waker\x12\x1c\n" +
+	"\tunhealthy\x18( \x01(\bR\tunhealthy\x120\n" +
+	"\x14misses_outside_calls\x18) \x01(\bR\x12missesOutsideCalls\x12)\n" +
+	"\x10stalls_truncated\x18* \x01(\bR\x0fstallsTruncated\"d\n" +
 	"\x06Status\x12\x16\n" +
 	"\x12STATUS_UNSPECIFIED\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -1034,7 +1103,7 @@ const file_pawl_api_v1_build_proto_rawDesc = "" +
 	"\x06CANARY\x10\x02\x12\v\n" +
 	"\aCURRENT\x10\x03\x12\f\n" +
 	"\bDRAINING\x10\x04\x12\v\n" +
-	"\aDRAINED\x10\x05\"\xba\x01\n" +
+	"\aDRAINED\x10\x05\"\x80\x02\n" +
 	"\rBuildOutcomes\x12\x1c\n" +
 	"\tcompleted\x18\x01 \x01(\x03R\tcompleted\x12\x16\n" +
 	"\x06failed\x18\x02 \x01(\x03R\x06failed\x12\x1e\n" +
@@ -1042,7 +1111,10 @@ const file_pawl_api_v1_build_proto_rawDesc = "" +
 	"terminated\x18\x03 \x01(\x03R\n" +
 	"terminated\x12!\n" +
 	"\ffailure_rate\x18\x04 \x01(\x01R\vfailureRate\x120\n" +
-	"\x14mean_duration_millis\x18\x05 \x01(\x03R\x12meanDurationMillis\"\xc2\x01\n" +
+	"\x14mean_duration_millis\x18\x05 \x01(\x03R\x12meanDurationMillis\x12\x12\n" +
+	"\x04open\x18\x06 \x01(\x03R\x04open\x12\x18\n" +
+	"\astalled\x18\a \x01(\x03R\astalled\x12\x16\n" +
+	"\x06parked\x18\b \x01(\x03R\x06parked\"\xc2\x01\n" +
 	"\x14RegisterBuildRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12B\n" +
 	"\tfunctions\x18\x02 \x03(\v2$.pawl.api.v1.RegisterFunctionRequestR\tfunctions\x12/\n" +
@@ -1051,7 +1123,7 @@ const file_pawl_api_v1_build_proto_rawDesc = "" +
 	"\x15RegisterBuildResponse\x121\n" +
 	"\x06status\x18\x01 \x01(\x0e2\x19.pawl.api.v1.Build.StatusR\x06status\x12\x1a\n" +
 	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12\x1a\n" +
-	"\bposition\x18\x03 \x01(\tR\bposition\"\xb6\x01\n" +
+	"\bposition\x18\x03 \x01(\tR\bposition\"\xe2\x01\n" +
 	"\x13PromoteBuildRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
 	"\apercent\x18\x02 \x01(\x05H\x00R\apercent\x88\x01\x01\x12\x14\n" +
@@ -1059,7 +1131,8 @@ const file_pawl_api_v1_build_proto_rawDesc = "" +
 	"\x04take\x18\x04 \x01(\bR\x04take\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x05 \x01(\tR\trequestId\x12\x17\n" +
-	"\adry_run\x18\x06 \x01(\bR\x06dryRunB\n" +
+	"\adry_run\x18\x06 \x01(\bR\x06dryRun\x12*\n" +
+	"\x11skip_worker_check\x18\x14 \x01(\bR\x0fskipWorkerCheckB\n" +
 	"\n" +
 	"\b_percent\"\x94\x01\n" +
 	"\x14PromoteBuildResponse\x12(\n" +

@@ -485,7 +485,7 @@ type ApplyDefinitionResponse struct {
 	Kind     DefinitionKind `protobuf:"varint,3,opt,name=kind,proto3,enum=pawl.api.v1.DefinitionKind" json:"kind,omitempty"`
 	Position string         `protobuf:"bytes,4,opt,name=position,proto3" json:"position,omitempty"`
 	// Probable mistakes that do not prevent registration, such as a failureWorkflow that is not
-	// registered.
+	// registered, or a task type that replaces options in a step's code.
 	Warnings []*Problem `protobuf:"bytes,5,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	// The current revision of a policy or a task type. After a dry run, pass it as if_revision to apply
 	// exactly the previewed change.
@@ -1362,9 +1362,14 @@ func (x *DeleteDefinitionResponse) GetPosition() string {
 }
 
 type GetTaskTypeRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Read          *Read                  `protobuf:"bytes,2,opt,name=read,proto3" json:"read,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Read  *Read                  `protobuf:"bytes,2,opt,name=read,proto3" json:"read,omitempty"`
+	// Return the options that apply to the step: a task type from a document, or else the first item of
+	// GetTaskTypeResponse.declared.
+	Effective bool `protobuf:"varint,3,opt,name=effective,proto3" json:"effective,omitempty"`
+	// Return the options that apply to the step on this build. It implies effective.
+	Build         string `protobuf:"bytes,4,opt,name=build,proto3" json:"build,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1413,10 +1418,33 @@ func (x *GetTaskTypeRequest) GetRead() *Read {
 	return nil
 }
 
+func (x *GetTaskTypeRequest) GetEffective() bool {
+	if x != nil {
+		return x.Effective
+	}
+	return false
+}
+
+func (x *GetTaskTypeRequest) GetBuild() string {
+	if x != nil {
+		return x.Build
+	}
+	return ""
+}
+
 type GetTaskTypeResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	TaskType      *TaskType              `protobuf:"bytes,1,opt,name=task_type,json=taskType,proto3" json:"task_type,omitempty"`
-	Position      string                 `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	TaskType *TaskType              `protobuf:"bytes,1,opt,name=task_type,json=taskType,proto3" json:"task_type,omitempty"`
+	Position string                 `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
+	// The source has the effective options. A node of an earlier release does not set this field.
+	Effective bool `protobuf:"varint,3,opt,name=effective,proto3" json:"effective,omitempty"`
+	// The build whose code declares the source. It is empty for a registered task type.
+	Build string `protobuf:"bytes,4,opt,name=build,proto3" json:"build,omitempty"`
+	// The task type comes from a document, so it replaces all options in declared.
+	Overridden bool `protobuf:"varint,5,opt,name=overridden,proto3" json:"overridden,omitempty"`
+	// The step's options in all code that may still run it. The code that receives the step's remote
+	// calls comes first, followed by workers without a build, current builds and canaries.
+	Declared      []*StepOptions `protobuf:"bytes,6,rep,name=declared,proto3" json:"declared,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1465,6 +1493,89 @@ func (x *GetTaskTypeResponse) GetPosition() string {
 	return ""
 }
 
+func (x *GetTaskTypeResponse) GetEffective() bool {
+	if x != nil {
+		return x.Effective
+	}
+	return false
+}
+
+func (x *GetTaskTypeResponse) GetBuild() string {
+	if x != nil {
+		return x.Build
+	}
+	return ""
+}
+
+func (x *GetTaskTypeResponse) GetOverridden() bool {
+	if x != nil {
+		return x.Overridden
+	}
+	return false
+}
+
+func (x *GetTaskTypeResponse) GetDeclared() []*StepOptions {
+	if x != nil {
+		return x.Declared
+	}
+	return nil
+}
+
+// StepOptions holds the options that code declares for a step.
+type StepOptions struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty for workers without a build.
+	Build string `protobuf:"bytes,1,opt,name=build,proto3" json:"build,omitempty"`
+	// A task type document. Omitted fields have their defaults.
+	Source        string `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StepOptions) Reset() {
+	*x = StepOptions{}
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StepOptions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StepOptions) ProtoMessage() {}
+
+func (x *StepOptions) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StepOptions.ProtoReflect.Descriptor instead.
+func (*StepOptions) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *StepOptions) GetBuild() string {
+	if x != nil {
+		return x.Build
+	}
+	return ""
+}
+
+func (x *StepOptions) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
 type ListTaskTypesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Read          *Read                  `protobuf:"bytes,1,opt,name=read,proto3" json:"read,omitempty"`
@@ -1474,7 +1585,7 @@ type ListTaskTypesRequest struct {
 
 func (x *ListTaskTypesRequest) Reset() {
 	*x = ListTaskTypesRequest{}
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[20]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1486,7 +1597,7 @@ func (x *ListTaskTypesRequest) String() string {
 func (*ListTaskTypesRequest) ProtoMessage() {}
 
 func (x *ListTaskTypesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[20]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1499,7 +1610,7 @@ func (x *ListTaskTypesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTaskTypesRequest.ProtoReflect.Descriptor instead.
 func (*ListTaskTypesRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{20}
+	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ListTaskTypesRequest) GetRead() *Read {
@@ -1519,7 +1630,7 @@ type ListTaskTypesResponse struct {
 
 func (x *ListTaskTypesResponse) Reset() {
 	*x = ListTaskTypesResponse{}
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[21]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1531,7 +1642,7 @@ func (x *ListTaskTypesResponse) String() string {
 func (*ListTaskTypesResponse) ProtoMessage() {}
 
 func (x *ListTaskTypesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[21]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1544,7 +1655,7 @@ func (x *ListTaskTypesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTaskTypesResponse.ProtoReflect.Descriptor instead.
 func (*ListTaskTypesResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{21}
+	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListTaskTypesResponse) GetTaskTypes() []*TaskType {
@@ -1577,7 +1688,7 @@ type DeleteTaskTypeRequest struct {
 
 func (x *DeleteTaskTypeRequest) Reset() {
 	*x = DeleteTaskTypeRequest{}
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[22]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1589,7 +1700,7 @@ func (x *DeleteTaskTypeRequest) String() string {
 func (*DeleteTaskTypeRequest) ProtoMessage() {}
 
 func (x *DeleteTaskTypeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[22]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1602,7 +1713,7 @@ func (x *DeleteTaskTypeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTaskTypeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteTaskTypeRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{22}
+	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *DeleteTaskTypeRequest) GetName() string {
@@ -1653,7 +1764,7 @@ type DeleteTaskTypeResponse struct {
 
 func (x *DeleteTaskTypeResponse) Reset() {
 	*x = DeleteTaskTypeResponse{}
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[23]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1665,7 +1776,7 @@ func (x *DeleteTaskTypeResponse) String() string {
 func (*DeleteTaskTypeResponse) ProtoMessage() {}
 
 func (x *DeleteTaskTypeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[23]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1678,7 +1789,7 @@ func (x *DeleteTaskTypeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTaskTypeResponse.ProtoReflect.Descriptor instead.
 func (*DeleteTaskTypeResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{23}
+	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *DeleteTaskTypeResponse) GetPosition() string {
@@ -1714,7 +1825,7 @@ type DefinitionHistoryRequest struct {
 
 func (x *DefinitionHistoryRequest) Reset() {
 	*x = DefinitionHistoryRequest{}
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[24]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1726,7 +1837,7 @@ func (x *DefinitionHistoryRequest) String() string {
 func (*DefinitionHistoryRequest) ProtoMessage() {}
 
 func (x *DefinitionHistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[24]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1739,7 +1850,7 @@ func (x *DefinitionHistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DefinitionHistoryRequest.ProtoReflect.Descriptor instead.
 func (*DefinitionHistoryRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{24}
+	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *DefinitionHistoryRequest) GetKind() DefinitionKind {
@@ -1773,7 +1884,7 @@ type DefinitionHistoryResponse struct {
 
 func (x *DefinitionHistoryResponse) Reset() {
 	*x = DefinitionHistoryResponse{}
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[25]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1785,7 +1896,7 @@ func (x *DefinitionHistoryResponse) String() string {
 func (*DefinitionHistoryResponse) ProtoMessage() {}
 
 func (x *DefinitionHistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[25]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1798,7 +1909,7 @@ func (x *DefinitionHistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DefinitionHistoryResponse.ProtoReflect.Descriptor instead.
 func (*DefinitionHistoryResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{25}
+	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DefinitionHistoryResponse) GetRevisions() []*Revision {
@@ -1835,7 +1946,7 @@ type RollbackDefinitionRequest struct {
 
 func (x *RollbackDefinitionRequest) Reset() {
 	*x = RollbackDefinitionRequest{}
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[26]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1847,7 +1958,7 @@ func (x *RollbackDefinitionRequest) String() string {
 func (*RollbackDefinitionRequest) ProtoMessage() {}
 
 func (x *RollbackDefinitionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[26]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1860,7 +1971,7 @@ func (x *RollbackDefinitionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackDefinitionRequest.ProtoReflect.Descriptor instead.
 func (*RollbackDefinitionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{26}
+	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RollbackDefinitionRequest) GetKind() DefinitionKind {
@@ -1920,14 +2031,16 @@ type RollbackDefinitionResponse struct {
 	// The restored revision is identical to the current one, so nothing changed.
 	Unchanged bool `protobuf:"varint,3,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
 	// Only set in a dry run.
-	Preview       *ChangePreview `protobuf:"bytes,4,opt,name=preview,proto3" json:"preview,omitempty"`
+	Preview *ChangePreview `protobuf:"bytes,4,opt,name=preview,proto3" json:"preview,omitempty"`
+	// The options in a step's code that the restored task type replaces.
+	Warnings      []*Problem `protobuf:"bytes,5,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RollbackDefinitionResponse) Reset() {
 	*x = RollbackDefinitionResponse{}
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[27]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1939,7 +2052,7 @@ func (x *RollbackDefinitionResponse) String() string {
 func (*RollbackDefinitionResponse) ProtoMessage() {}
 
 func (x *RollbackDefinitionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[27]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1952,7 +2065,7 @@ func (x *RollbackDefinitionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackDefinitionResponse.ProtoReflect.Descriptor instead.
 func (*RollbackDefinitionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{27}
+	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *RollbackDefinitionResponse) GetPosition() string {
@@ -1979,6 +2092,13 @@ func (x *RollbackDefinitionResponse) GetUnchanged() bool {
 func (x *RollbackDefinitionResponse) GetPreview() *ChangePreview {
 	if x != nil {
 		return x.Preview
+	}
+	return nil
+}
+
+func (x *RollbackDefinitionResponse) GetWarnings() []*Problem {
+	if x != nil {
+		return x.Warnings
 	}
 	return nil
 }
@@ -2095,13 +2215,24 @@ const file_pawl_api_v1_definition_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\"6\n" +
 	"\x18DeleteDefinitionResponse\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\tR\bposition\"O\n" +
+	"\bposition\x18\x01 \x01(\tR\bposition\"\x83\x01\n" +
 	"\x12GetTaskTypeRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12%\n" +
-	"\x04read\x18\x02 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"e\n" +
+	"\x04read\x18\x02 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\x12\x1c\n" +
+	"\teffective\x18\x03 \x01(\bR\teffective\x12\x14\n" +
+	"\x05build\x18\x04 \x01(\tR\x05build\"\xef\x01\n" +
 	"\x13GetTaskTypeResponse\x122\n" +
 	"\ttask_type\x18\x01 \x01(\v2\x15.pawl.api.v1.TaskTypeR\btaskType\x12\x1a\n" +
-	"\bposition\x18\x02 \x01(\tR\bposition\"=\n" +
+	"\bposition\x18\x02 \x01(\tR\bposition\x12\x1c\n" +
+	"\teffective\x18\x03 \x01(\bR\teffective\x12\x14\n" +
+	"\x05build\x18\x04 \x01(\tR\x05build\x12\x1e\n" +
+	"\n" +
+	"overridden\x18\x05 \x01(\bR\n" +
+	"overridden\x124\n" +
+	"\bdeclared\x18\x06 \x03(\v2\x18.pawl.api.v1.StepOptionsR\bdeclared\";\n" +
+	"\vStepOptions\x12\x14\n" +
+	"\x05build\x18\x01 \x01(\tR\x05build\x12\x16\n" +
+	"\x06source\x18\x02 \x01(\tR\x06source\"=\n" +
 	"\x14ListTaskTypesRequest\x12%\n" +
 	"\x04read\x18\x01 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"i\n" +
 	"\x15ListTaskTypesResponse\x124\n" +
@@ -2137,12 +2268,13 @@ const file_pawl_api_v1_definition_proto_rawDesc = "" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12\x17\n" +
 	"\adry_run\x18\x06 \x01(\bR\x06dryRun\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\a \x01(\tR\trequestId\"\xa8\x01\n" +
+	"request_id\x18\a \x01(\tR\trequestId\"\xda\x01\n" +
 	"\x1aRollbackDefinitionResponse\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\tR\bposition\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x05R\brevision\x12\x1c\n" +
 	"\tunchanged\x18\x03 \x01(\bR\tunchanged\x124\n" +
-	"\apreview\x18\x04 \x01(\v2\x1a.pawl.api.v1.ChangePreviewR\apreview*Z\n" +
+	"\apreview\x18\x04 \x01(\v2\x1a.pawl.api.v1.ChangePreviewR\apreview\x120\n" +
+	"\bwarnings\x18\x05 \x03(\v2\x14.pawl.api.v1.ProblemR\bwarnings*Z\n" +
 	"\x0eDefinitionKind\x12\x1f\n" +
 	"\x1bDEFINITION_KIND_UNSPECIFIED\x10\x00\x12\f\n" +
 	"\bWORKFLOW\x10\x01\x12\r\n" +
@@ -2175,7 +2307,7 @@ func file_pawl_api_v1_definition_proto_rawDescGZIP() []byte {
 }
 
 var file_pawl_api_v1_definition_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pawl_api_v1_definition_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
+var file_pawl_api_v1_definition_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
 var file_pawl_api_v1_definition_proto_goTypes = []any{
 	(DefinitionKind)(0),                // 0: pawl.api.v1.DefinitionKind
 	(*Definition)(nil),                 // 1: pawl.api.v1.Definition
@@ -2198,92 +2330,95 @@ var file_pawl_api_v1_definition_proto_goTypes = []any{
 	(*DeleteDefinitionResponse)(nil),   // 18: pawl.api.v1.DeleteDefinitionResponse
 	(*GetTaskTypeRequest)(nil),         // 19: pawl.api.v1.GetTaskTypeRequest
 	(*GetTaskTypeResponse)(nil),        // 20: pawl.api.v1.GetTaskTypeResponse
-	(*ListTaskTypesRequest)(nil),       // 21: pawl.api.v1.ListTaskTypesRequest
-	(*ListTaskTypesResponse)(nil),      // 22: pawl.api.v1.ListTaskTypesResponse
-	(*DeleteTaskTypeRequest)(nil),      // 23: pawl.api.v1.DeleteTaskTypeRequest
-	(*DeleteTaskTypeResponse)(nil),     // 24: pawl.api.v1.DeleteTaskTypeResponse
-	(*DefinitionHistoryRequest)(nil),   // 25: pawl.api.v1.DefinitionHistoryRequest
-	(*DefinitionHistoryResponse)(nil),  // 26: pawl.api.v1.DefinitionHistoryResponse
-	(*RollbackDefinitionRequest)(nil),  // 27: pawl.api.v1.RollbackDefinitionRequest
-	(*RollbackDefinitionResponse)(nil), // 28: pawl.api.v1.RollbackDefinitionResponse
-	nil,                                // 29: pawl.api.v1.TestMocks.TasksEntry
-	nil,                                // 30: pawl.api.v1.TestMocks.ChildrenEntry
-	(*timestamppb.Timestamp)(nil),      // 31: google.protobuf.Timestamp
-	(*FieldChange)(nil),                // 32: pawl.api.v1.FieldChange
-	(*Problem)(nil),                    // 33: pawl.api.v1.Problem
-	(*ChangePreview)(nil),              // 34: pawl.api.v1.ChangePreview
-	(*StartExecutionRequest)(nil),      // 35: pawl.api.v1.StartExecutionRequest
-	(*Read)(nil),                       // 36: pawl.api.v1.Read
-	(Task_Status)(0),                   // 37: pawl.api.v1.Task.Status
-	(*Execution)(nil),                  // 38: pawl.api.v1.Execution
-	(*Task)(nil),                       // 39: pawl.api.v1.Task
+	(*StepOptions)(nil),                // 21: pawl.api.v1.StepOptions
+	(*ListTaskTypesRequest)(nil),       // 22: pawl.api.v1.ListTaskTypesRequest
+	(*ListTaskTypesResponse)(nil),      // 23: pawl.api.v1.ListTaskTypesResponse
+	(*DeleteTaskTypeRequest)(nil),      // 24: pawl.api.v1.DeleteTaskTypeRequest
+	(*DeleteTaskTypeResponse)(nil),     // 25: pawl.api.v1.DeleteTaskTypeResponse
+	(*DefinitionHistoryRequest)(nil),   // 26: pawl.api.v1.DefinitionHistoryRequest
+	(*DefinitionHistoryResponse)(nil),  // 27: pawl.api.v1.DefinitionHistoryResponse
+	(*RollbackDefinitionRequest)(nil),  // 28: pawl.api.v1.RollbackDefinitionRequest
+	(*RollbackDefinitionResponse)(nil), // 29: pawl.api.v1.RollbackDefinitionResponse
+	nil,                                // 30: pawl.api.v1.TestMocks.TasksEntry
+	nil,                                // 31: pawl.api.v1.TestMocks.ChildrenEntry
+	(*timestamppb.Timestamp)(nil),      // 32: google.protobuf.Timestamp
+	(*FieldChange)(nil),                // 33: pawl.api.v1.FieldChange
+	(*Problem)(nil),                    // 34: pawl.api.v1.Problem
+	(*ChangePreview)(nil),              // 35: pawl.api.v1.ChangePreview
+	(*StartExecutionRequest)(nil),      // 36: pawl.api.v1.StartExecutionRequest
+	(*Read)(nil),                       // 37: pawl.api.v1.Read
+	(Task_Status)(0),                   // 38: pawl.api.v1.Task.Status
+	(*Execution)(nil),                  // 39: pawl.api.v1.Execution
+	(*Task)(nil),                       // 40: pawl.api.v1.Task
 }
 var file_pawl_api_v1_definition_proto_depIdxs = []int32{
-	31, // 0: pawl.api.v1.Definition.created:type_name -> google.protobuf.Timestamp
-	31, // 1: pawl.api.v1.Definition.updated:type_name -> google.protobuf.Timestamp
-	31, // 2: pawl.api.v1.TaskType.created:type_name -> google.protobuf.Timestamp
-	31, // 3: pawl.api.v1.TaskType.updated:type_name -> google.protobuf.Timestamp
-	31, // 4: pawl.api.v1.Revision.created:type_name -> google.protobuf.Timestamp
-	32, // 5: pawl.api.v1.Revision.diff:type_name -> pawl.api.v1.FieldChange
+	32, // 0: pawl.api.v1.Definition.created:type_name -> google.protobuf.Timestamp
+	32, // 1: pawl.api.v1.Definition.updated:type_name -> google.protobuf.Timestamp
+	32, // 2: pawl.api.v1.TaskType.created:type_name -> google.protobuf.Timestamp
+	32, // 3: pawl.api.v1.TaskType.updated:type_name -> google.protobuf.Timestamp
+	32, // 4: pawl.api.v1.Revision.created:type_name -> google.protobuf.Timestamp
+	33, // 5: pawl.api.v1.Revision.diff:type_name -> pawl.api.v1.FieldChange
 	0,  // 6: pawl.api.v1.ApplyDefinitionResponse.kind:type_name -> pawl.api.v1.DefinitionKind
-	33, // 7: pawl.api.v1.ApplyDefinitionResponse.warnings:type_name -> pawl.api.v1.Problem
-	34, // 8: pawl.api.v1.ApplyDefinitionResponse.preview:type_name -> pawl.api.v1.ChangePreview
-	33, // 9: pawl.api.v1.ValidateDefinitionResponse.problems:type_name -> pawl.api.v1.Problem
+	34, // 7: pawl.api.v1.ApplyDefinitionResponse.warnings:type_name -> pawl.api.v1.Problem
+	35, // 8: pawl.api.v1.ApplyDefinitionResponse.preview:type_name -> pawl.api.v1.ChangePreview
+	34, // 9: pawl.api.v1.ValidateDefinitionResponse.problems:type_name -> pawl.api.v1.Problem
 	0,  // 10: pawl.api.v1.ValidateDefinitionResponse.kind:type_name -> pawl.api.v1.DefinitionKind
-	33, // 11: pawl.api.v1.ValidateDefinitionResponse.warnings:type_name -> pawl.api.v1.Problem
-	35, // 12: pawl.api.v1.TestDefinitionRequest.start:type_name -> pawl.api.v1.StartExecutionRequest
+	34, // 11: pawl.api.v1.ValidateDefinitionResponse.warnings:type_name -> pawl.api.v1.Problem
+	36, // 12: pawl.api.v1.TestDefinitionRequest.start:type_name -> pawl.api.v1.StartExecutionRequest
 	9,  // 13: pawl.api.v1.TestDefinitionRequest.mocks:type_name -> pawl.api.v1.TestMocks
-	36, // 14: pawl.api.v1.TestDefinitionRequest.read:type_name -> pawl.api.v1.Read
-	29, // 15: pawl.api.v1.TestMocks.tasks:type_name -> pawl.api.v1.TestMocks.TasksEntry
-	30, // 16: pawl.api.v1.TestMocks.children:type_name -> pawl.api.v1.TestMocks.ChildrenEntry
+	37, // 14: pawl.api.v1.TestDefinitionRequest.read:type_name -> pawl.api.v1.Read
+	30, // 15: pawl.api.v1.TestMocks.tasks:type_name -> pawl.api.v1.TestMocks.TasksEntry
+	31, // 16: pawl.api.v1.TestMocks.children:type_name -> pawl.api.v1.TestMocks.ChildrenEntry
 	11, // 17: pawl.api.v1.TestAttempts.attempts:type_name -> pawl.api.v1.TestAttempt
-	37, // 18: pawl.api.v1.TestAttempt.status:type_name -> pawl.api.v1.Task.Status
-	38, // 19: pawl.api.v1.TestDefinitionResponse.execution:type_name -> pawl.api.v1.Execution
-	39, // 20: pawl.api.v1.TestDefinitionResponse.tasks:type_name -> pawl.api.v1.Task
-	39, // 21: pawl.api.v1.TestDefinitionResponse.waiting:type_name -> pawl.api.v1.Task
-	36, // 22: pawl.api.v1.GetDefinitionRequest.read:type_name -> pawl.api.v1.Read
+	38, // 18: pawl.api.v1.TestAttempt.status:type_name -> pawl.api.v1.Task.Status
+	39, // 19: pawl.api.v1.TestDefinitionResponse.execution:type_name -> pawl.api.v1.Execution
+	40, // 20: pawl.api.v1.TestDefinitionResponse.tasks:type_name -> pawl.api.v1.Task
+	40, // 21: pawl.api.v1.TestDefinitionResponse.waiting:type_name -> pawl.api.v1.Task
+	37, // 22: pawl.api.v1.GetDefinitionRequest.read:type_name -> pawl.api.v1.Read
 	1,  // 23: pawl.api.v1.GetDefinitionResponse.definition:type_name -> pawl.api.v1.Definition
-	36, // 24: pawl.api.v1.ListDefinitionsRequest.read:type_name -> pawl.api.v1.Read
+	37, // 24: pawl.api.v1.ListDefinitionsRequest.read:type_name -> pawl.api.v1.Read
 	1,  // 25: pawl.api.v1.ListDefinitionsResponse.definitions:type_name -> pawl.api.v1.Definition
-	36, // 26: pawl.api.v1.GetTaskTypeRequest.read:type_name -> pawl.api.v1.Read
+	37, // 26: pawl.api.v1.GetTaskTypeRequest.read:type_name -> pawl.api.v1.Read
 	2,  // 27: pawl.api.v1.GetTaskTypeResponse.task_type:type_name -> pawl.api.v1.TaskType
-	36, // 28: pawl.api.v1.ListTaskTypesRequest.read:type_name -> pawl.api.v1.Read
-	2,  // 29: pawl.api.v1.ListTaskTypesResponse.task_types:type_name -> pawl.api.v1.TaskType
-	34, // 30: pawl.api.v1.DeleteTaskTypeResponse.preview:type_name -> pawl.api.v1.ChangePreview
-	0,  // 31: pawl.api.v1.DefinitionHistoryRequest.kind:type_name -> pawl.api.v1.DefinitionKind
-	36, // 32: pawl.api.v1.DefinitionHistoryRequest.read:type_name -> pawl.api.v1.Read
-	3,  // 33: pawl.api.v1.DefinitionHistoryResponse.revisions:type_name -> pawl.api.v1.Revision
-	0,  // 34: pawl.api.v1.RollbackDefinitionRequest.kind:type_name -> pawl.api.v1.DefinitionKind
-	34, // 35: pawl.api.v1.RollbackDefinitionResponse.preview:type_name -> pawl.api.v1.ChangePreview
-	10, // 36: pawl.api.v1.TestMocks.TasksEntry.value:type_name -> pawl.api.v1.TestAttempts
-	9,  // 37: pawl.api.v1.TestMocks.ChildrenEntry.value:type_name -> pawl.api.v1.TestMocks
-	4,  // 38: pawl.api.v1.DefinitionService.Apply:input_type -> pawl.api.v1.ApplyDefinitionRequest
-	6,  // 39: pawl.api.v1.DefinitionService.Validate:input_type -> pawl.api.v1.ValidateDefinitionRequest
-	8,  // 40: pawl.api.v1.DefinitionService.Test:input_type -> pawl.api.v1.TestDefinitionRequest
-	13, // 41: pawl.api.v1.DefinitionService.Get:input_type -> pawl.api.v1.GetDefinitionRequest
-	15, // 42: pawl.api.v1.DefinitionService.List:input_type -> pawl.api.v1.ListDefinitionsRequest
-	17, // 43: pawl.api.v1.DefinitionService.Delete:input_type -> pawl.api.v1.DeleteDefinitionRequest
-	19, // 44: pawl.api.v1.DefinitionService.GetTaskType:input_type -> pawl.api.v1.GetTaskTypeRequest
-	21, // 45: pawl.api.v1.DefinitionService.ListTaskTypes:input_type -> pawl.api.v1.ListTaskTypesRequest
-	23, // 46: pawl.api.v1.DefinitionService.DeleteTaskType:input_type -> pawl.api.v1.DeleteTaskTypeRequest
-	25, // 47: pawl.api.v1.DefinitionService.History:input_type -> pawl.api.v1.DefinitionHistoryRequest
-	27, // 48: pawl.api.v1.DefinitionService.Rollback:input_type -> pawl.api.v1.RollbackDefinitionRequest
-	5,  // 49: pawl.api.v1.DefinitionService.Apply:output_type -> pawl.api.v1.ApplyDefinitionResponse
-	7,  // 50: pawl.api.v1.DefinitionService.Validate:output_type -> pawl.api.v1.ValidateDefinitionResponse
-	12, // 51: pawl.api.v1.DefinitionService.Test:output_type -> pawl.api.v1.TestDefinitionResponse
-	14, // 52: pawl.api.v1.DefinitionService.Get:output_type -> pawl.api.v1.GetDefinitionResponse
-	16, // 53: pawl.api.v1.DefinitionService.List:output_type -> pawl.api.v1.ListDefinitionsResponse
-	18, // 54: pawl.api.v1.DefinitionService.Delete:output_type -> pawl.api.v1.DeleteDefinitionResponse
-	20, // 55: pawl.api.v1.DefinitionService.GetTaskType:output_type -> pawl.api.v1.GetTaskTypeResponse
-	22, // 56: pawl.api.v1.DefinitionService.ListTaskTypes:output_type -> pawl.api.v1.ListTaskTypesResponse
-	24, // 57: pawl.api.v1.DefinitionService.DeleteTaskType:output_type -> pawl.api.v1.DeleteTaskTypeResponse
-	26, // 58: pawl.api.v1.DefinitionService.History:output_type -> pawl.api.v1.DefinitionHistoryResponse
-	28, // 59: pawl.api.v1.DefinitionService.Rollback:output_type -> pawl.api.v1.RollbackDefinitionResponse
-	49, // [49:60] is the sub-list for method output_type
-	38, // [38:49] is the sub-list for method input_type
-	38, // [38:38] is the sub-list for extension type_name
-	38, // [38:38] is the sub-list for extension extendee
-	0,  // [0:38] is the sub-list for field type_name
+	21, // 28: pawl.api.v1.GetTaskTypeResponse.declared:type_name -> pawl.api.v1.StepOptions
+	37, // 29: pawl.api.v1.ListTaskTypesRequest.read:type_name -> pawl.api.v1.Read
+	2,  // 30: pawl.api.v1.ListTaskTypesResponse.task_types:type_name -> pawl.api.v1.TaskType
+	35, // 31: pawl.api.v1.DeleteTaskTypeResponse.preview:type_name -> pawl.api.v1.ChangePreview
+	0,  // 32: pawl.api.v1.DefinitionHistoryRequest.kind:type_name -> pawl.api.v1.DefinitionKind
+	37, // 33: pawl.api.v1.DefinitionHistoryRequest.read:type_name -> pawl.api.v1.Read
+	3,  // 34: pawl.api.v1.DefinitionHistoryResponse.revisions:type_name -> pawl.api.v1.Revision
+	0,  // 35: pawl.api.v1.RollbackDefinitionRequest.kind:type_name -> pawl.api.v1.DefinitionKind
+	35, // 36: pawl.api.v1.RollbackDefinitionResponse.preview:type_name -> pawl.api.v1.ChangePreview
+	34, // 37: pawl.api.v1.RollbackDefinitionResponse.warnings:type_name -> pawl.api.v1.Problem
+	10, // 38: pawl.api.v1.TestMocks.TasksEntry.value:type_name -> pawl.api.v1.TestAttempts
+	9,  // 39: pawl.api.v1.TestMocks.ChildrenEntry.value:type_name -> pawl.api.v1.TestMocks
+	4,  // 40: pawl.api.v1.DefinitionService.Apply:input_type -> pawl.api.v1.ApplyDefinitionRequest
+	6,  // 41: pawl.api.v1.DefinitionService.Validate:input_type -> pawl.api.v1.ValidateDefinitionRequest
+	8,  // 42: pawl.api.v1.DefinitionService.Test:input_type -> pawl.api.v1.TestDefinitionRequest
+	13, // 43: pawl.api.v1.DefinitionService.Get:input_type -> pawl.api.v1.GetDefinitionRequest
+	15, // 44: pawl.api.v1.DefinitionService.List:input_type -> pawl.api.v1.ListDefinitionsRequest
+	17, // 45: pawl.api.v1.DefinitionService.Delete:input_type -> pawl.api.v1.DeleteDefinitionRequest
+	19, // 46: pawl.api.v1.DefinitionService.GetTaskType:input_type -> pawl.api.v1.GetTaskTypeRequest
+	22, // 47: pawl.api.v1.DefinitionService.ListTaskTypes:input_type -> pawl.api.v1.ListTaskTypesRequest
+	24, // 48: pawl.api.v1.DefinitionService.DeleteTaskType:input_type -> pawl.api.v1.DeleteTaskTypeRequest
+	26, // 49: pawl.api.v1.DefinitionService.History:input_type -> pawl.api.v1.DefinitionHistoryRequest
+	28, // 50: pawl.api.v1.DefinitionService.Rollback:input_type -> pawl.api.v1.RollbackDefinitionRequest
+	5,  // 51: pawl.api.v1.DefinitionService.Apply:output_type -> pawl.api.v1.ApplyDefinitionResponse
+	7,  // 52: pawl.api.v1.DefinitionService.Validate:output_type -> pawl.api.v1.ValidateDefinitionResponse
+	12, // 53: pawl.api.v1.DefinitionService.Test:output_type -> pawl.api.v1.TestDefinitionResponse
+	14, // 54: pawl.api.v1.DefinitionService.Get:output_type -> pawl.api.v1.GetDefinitionResponse
+	16, // 55: pawl.api.v1.DefinitionService.List:output_type -> pawl.api.v1.ListDefinitionsResponse
+	18, // 56: pawl.api.v1.DefinitionService.Delete:output_type -> pawl.api.v1.DeleteDefinitionResponse
+	20, // 57: pawl.api.v1.DefinitionService.GetTaskType:output_type -> pawl.api.v1.GetTaskTypeResponse
+	23, // 58: pawl.api.v1.DefinitionService.ListTaskTypes:output_type -> pawl.api.v1.ListTaskTypesResponse
+	25, // 59: pawl.api.v1.DefinitionService.DeleteTaskType:output_type -> pawl.api.v1.DeleteTaskTypeResponse
+	27, // 60: pawl.api.v1.DefinitionService.History:output_type -> pawl.api.v1.DefinitionHistoryResponse
+	29, // 61: pawl.api.v1.DefinitionService.Rollback:output_type -> pawl.api.v1.RollbackDefinitionResponse
+	51, // [51:62] is the sub-list for method output_type
+	40, // [40:51] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_definition_proto_init() }
@@ -2301,7 +2436,7 @@ func file_pawl_api_v1_definition_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pawl_api_v1_definition_proto_rawDesc), len(file_pawl_api_v1_definition_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   30,
+			NumMessages:   31,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -312,7 +312,10 @@ type DrainItem struct {
 	// If the execution is movable, the value for BulkExecutionsRequest.confirm.
 	Digest string `protobuf:"bytes,5,opt,name=digest,proto3" json:"digest,omitempty"`
 	// The open parent on the same build, if there is one. It must move first.
-	ParentId      string `protobuf:"bytes,6,opt,name=parent_id,json=parentId,proto3" json:"parent_id,omitempty"`
+	ParentId string `protobuf:"bytes,6,opt,name=parent_id,json=parentId,proto3" json:"parent_id,omitempty"`
+	// The status is UNCHECKED because no worker took the replay in time. A waiting replay counts as
+	// demand, so repeat the request while an autoscaler starts a worker.
+	NotStarted    bool `protobuf:"varint,20,opt,name=not_started,json=notStarted,proto3" json:"not_started,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -387,6 +390,13 @@ func (x *DrainItem) GetParentId() string {
 		return x.ParentId
 	}
 	return ""
+}
+
+func (x *DrainItem) GetNotStarted() bool {
+	if x != nil {
+		return x.NotStarted
+	}
+	return false
 }
 
 // DrainPlan is the JSON output of `pawl build drain`.
@@ -494,7 +504,7 @@ const file_pawl_api_v1_drain_proto_rawDesc = "" +
 	"\x06target\x18\x02 \x01(\tR\x06target\x12'\n" +
 	"\x0ftimeout_seconds\x18\x03 \x01(\x05R\x0etimeoutSeconds\"C\n" +
 	"\x15ReplayOnBuildResponse\x12*\n" +
-	"\x04item\x18\x01 \x01(\v2\x16.pawl.api.v1.DrainItemR\x04item\"\xc3\x02\n" +
+	"\x04item\x18\x01 \x01(\v2\x16.pawl.api.v1.DrainItemR\x04item\"\xe4\x02\n" +
 	"\tDrainItem\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x1e\n" +
 	"\n" +
@@ -503,7 +513,9 @@ const file_pawl_api_v1_drain_proto_rawDesc = "" +
 	"\x06status\x18\x03 \x01(\x0e2\x1d.pawl.api.v1.DrainItem.StatusR\x06status\x12\x16\n" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x16\n" +
 	"\x06digest\x18\x05 \x01(\tR\x06digest\x12\x1b\n" +
-	"\tparent_id\x18\x06 \x01(\tR\bparentId\"o\n" +
+	"\tparent_id\x18\x06 \x01(\tR\bparentId\x12\x1f\n" +
+	"\vnot_started\x18\x14 \x01(\bR\n" +
+	"notStarted\"o\n" +
 	"\x06Status\x12\x16\n" +
 	"\x12STATUS_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aMOVABLE\x10\x01\x12\t\n" +

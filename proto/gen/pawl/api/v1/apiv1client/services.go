@@ -102,8 +102,8 @@ type BuildServiceClient interface {
 	Register(ctx context.Context, req *v1.RegisterBuildRequest) (*v1.RegisterBuildResponse, error)
 	// Promote sends all or a percentage of the application's new executions to a build. Errors:
 	// not_found; conflict if a queue of the build has no worker, another program serves one of its
-	// functions, or it removes a name that is in use. Unless force is set, Promote also probes the
-	// endpoint of a serverless build, and fails if the probe fails.
+	// functions, or it removes a name that is in use. Unless force or skip_worker_check is set, Promote
+	// also probes the endpoint of a serverless build, and fails if the probe fails.
 	Promote(ctx context.Context, req *v1.PromoteBuildRequest) (*v1.PromoteBuildResponse, error)
 	// SetWaker calls the endpoint of a serverless build once, so that it registers, and then stores
 	// the endpoint. Errors: conflict if the call fails or reaches another build; not_found.
@@ -366,7 +366,7 @@ type DefinitionServiceClient interface {
 	List(ctx context.Context, req *v1.ListDefinitionsRequest) (*v1.ListDefinitionsResponse, error)
 	// Delete deletes one version. Executions that use it continue to run.
 	Delete(ctx context.Context, req *v1.DeleteDefinitionRequest) (*v1.DeleteDefinitionResponse, error)
-	// GetTaskType returns a task type, as it was registered.
+	// GetTaskType returns a task type as it was registered, or the effective options of a step.
 	GetTaskType(ctx context.Context, req *v1.GetTaskTypeRequest) (*v1.GetTaskTypeResponse, error)
 	// ListTaskTypes returns all task types, ordered by name, without their source.
 	ListTaskTypes(ctx context.Context, req *v1.ListTaskTypesRequest) (*v1.ListTaskTypesResponse, error)

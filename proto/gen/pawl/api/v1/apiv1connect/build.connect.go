@@ -216,8 +216,8 @@ type BuildServiceHandler interface {
 	Register(context.Context, *v1.RegisterBuildRequest) (*v1.RegisterBuildResponse, error)
 	// Promote sends all or a percentage of the application's new executions to a build. Errors:
 	// not_found; conflict if a queue of the build has no worker, another program serves one of its
-	// functions, or it removes a name that is in use. Unless force is set, Promote also probes the
-	// endpoint of a serverless build, and fails if the probe fails.
+	// functions, or it removes a name that is in use. Unless force or skip_worker_check is set, Promote
+	// also probes the endpoint of a serverless build, and fails if the probe fails.
 	Promote(context.Context, *v1.PromoteBuildRequest) (*v1.PromoteBuildResponse, error)
 	// SetWaker calls the endpoint of a serverless build once, so that it registers, and then stores
 	// the endpoint. Errors: conflict if the call fails or reaches another build; not_found.

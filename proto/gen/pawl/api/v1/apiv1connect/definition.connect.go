@@ -294,7 +294,7 @@ type DefinitionServiceHandler interface {
 	List(context.Context, *v1.ListDefinitionsRequest) (*v1.ListDefinitionsResponse, error)
 	// Delete deletes one version. Executions that use it continue to run.
 	Delete(context.Context, *v1.DeleteDefinitionRequest) (*v1.DeleteDefinitionResponse, error)
-	// GetTaskType returns a task type, as it was registered.
+	// GetTaskType returns a task type as it was registered, or the effective options of a step.
 	GetTaskType(context.Context, *v1.GetTaskTypeRequest) (*v1.GetTaskTypeResponse, error)
 	// ListTaskTypes returns all task types, ordered by name, without their source.
 	ListTaskTypes(context.Context, *v1.ListTaskTypesRequest) (*v1.ListTaskTypesResponse, error)

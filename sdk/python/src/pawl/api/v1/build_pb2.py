@@ -29,7 +29,7 @@ from pawl.api.v1 import function_pb2 as pawl_dot_api_dot_v1_dot_function__pb2
 from pawl.api.v1 import waker_pb2 as pawl_dot_api_dot_v1_dot_waker__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x17pawl/api/v1/build.proto\x12\x0bpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x17pawl/api/v1/drain.proto\x1a\x1apawl/api/v1/function.proto\x1a\x17pawl/api/v1/waker.proto\"\x8e\x05\n\x05\x42uild\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x13\n\x0b\x61pplication\x18\x02 \x01(\t\x12)\n\x06status\x18\x03 \x01(\x0e\x32\x19.pawl.api.v1.Build.Status\x12\x0f\n\x07percent\x18\x04 \x01(\x05\x12+\n\x07\x63reated\x18\x05 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12,\n\x08promoted\x18\x06 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x17\n\x0fopen_executions\x18\x07 \x01(\x03\x12\x12\n\nopen_tasks\x18\x08 \x01(\x03\x12\x0f\n\x07workers\x18\t \x03(\t\x12\x11\n\tfunctions\x18\n \x03(\t\x12\r\n\x05steps\x18\x0b \x03(\t\x12\x10\n\x08unserved\x18\x0c \x03(\t\x12)\n\x05total\x18\r \x01(\x0b\x32\x1a.pawl.api.v1.BuildOutcomes\x12*\n\x06recent\x18\x0e \x01(\x0b\x32\x1a.pawl.api.v1.BuildOutcomes\x12\x30\n\x0crecent_since\x18\x0f \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x0f\n\x07\x64rained\x18\x10 \x01(\x08\x12\x10\n\x08previous\x18\x11 \x01(\x08\x12\x12\n\nunassigned\x18\x12 \x01(\x03\x12\x10\n\x08\x62lockers\x18\x13 \x03(\t\x12!\n\x05waker\x18\x1e \x01(\x0b\x32\x12.pawl.api.v1.Waker\"d\n\x06Status\x12\x16\n\x12STATUS_UNSPECIFIED\x10\x00\x12\x0e\n\nREGISTERED\x10\x01\x12\n\n\x06\x43\x41NARY\x10\x02\x12\x0b\n\x07\x43URRENT\x10\x03\x12\x0c\n\x08\x44RAINING\x10\x04\x12\x0b\n\x07\x44RAINED\x10\x05\"z\n\rBuildOutcomes\x12\x11\n\tcompleted\x18\x01 \x01(\x03\x12\x0e\n\x06\x66\x61iled\x18\x02 \x01(\x03\x12\x12\n\nterminated\x18\x03 \x01(\x03\x12\x14\n\x0c\x66\x61ilure_rate\x18\x04 \x01(\x01\x12\x1c\n\x14mean_duration_millis\x18\x05 \x01(\x03\"\x9d\x01\n\x14RegisterBuildRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x37\n\tfunctions\x18\x02 \x03(\x0b\x32$.pawl.api.v1.RegisterFunctionRequest\x12(\n\x05steps\x18\x03 \x03(\x0b\x32\x19.pawl.api.v1.StepDefaults\x12\x14\n\x0c\x64omain_steps\x18\x04 \x03(\t\"f\n\x15RegisterBuildResponse\x12)\n\x06status\x18\x01 \x01(\x0e\x32\x19.pawl.api.v1.Build.Status\x12\x10\n\x08warnings\x18\x02 \x03(\t\x12\x10\n\x08position\x18\x03 \x01(\t\"\x87\x01\n\x13PromoteBuildRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x14\n\x07percent\x18\x02 \x01(\x05H\x00\x88\x01\x01\x12\r\n\x05\x66orce\x18\x03 \x01(\x08\x12\x0c\n\x04take\x18\x04 \x01(\x08\x12\x12\n\nrequest_id\x18\x05 \x01(\t\x12\x0f\n\x07\x64ry_run\x18\x06 \x01(\x08\x42\n\n\x08_percent\"o\n\x14PromoteBuildResponse\x12!\n\x05\x62uild\x18\x01 \x01(\x0b\x32\x12.pawl.api.v1.Build\x12\x10\n\x08replaced\x18\x02 \x03(\t\x12\x10\n\x08warnings\x18\x03 \x03(\t\x12\x10\n\x08position\x18\x04 \x01(\t\"I\n\x11ListBuildsRequest\x12\x13\n\x0b\x61pplication\x18\x01 \x01(\t\x12\x1f\n\x04read\x18\x02 \x01(\x0b\x32\x11.pawl.api.v1.Read\"]\n\x12ListBuildsResponse\x12\"\n\x06\x62uilds\x18\x01 \x03(\x0b\x32\x12.pawl.api.v1.Build\x12\x11\n\tunreached\x18\x02 \x03(\t\x12\x10\n\x08position\x18\x03 \x01(\t\"@\n\x0fGetBuildRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x1f\n\x04read\x18\x02 \x01(\x0b\x32\x11.pawl.api.v1.Read\"G\n\x10GetBuildResponse\x12!\n\x05\x62uild\x18\x01 \x01(\x0b\x32\x12.pawl.api.v1.Build\x12\x10\n\x08position\x18\x02 \x01(\t\"G\n\x12\x44\x65leteBuildRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x12\n\nrequest_id\x18\x02 \x01(\t\x12\x0f\n\x07\x64ry_run\x18\x03 \x01(\x08\"\'\n\x13\x44\x65leteBuildResponse\x12\x10\n\x08position\x18\x01 \x01(\t2\xa3\x05\n\x0c\x42uildService\x12V\n\x08Register\x12!.pawl.api.v1.RegisterBuildRequest\x1a\".pawl.api.v1.RegisterBuildResponse\"\x03\x90\x02\x02\x12N\n\x07Promote\x12 .pawl.api.v1.PromoteBuildRequest\x1a!.pawl.api.v1.PromoteBuildResponse\x12G\n\x08SetWaker\x12\x1c.pawl.api.v1.SetWakerRequest\x1a\x1d.pawl.api.v1.SetWakerResponse\x12L\n\x04List\x12\x1e.pawl.api.v1.ListBuildsRequest\x1a\x1f.pawl.api.v1.ListBuildsResponse\"\x03\x90\x02\x01\x12G\n\x03Get\x12\x1c.pawl.api.v1.GetBuildRequest\x1a\x1d.pawl.api.v1.GetBuildResponse\"\x03\x90\x02\x01\x12h\n\x0eListExecutions\x12\'.pawl.api.v1.ListBuildExecutionsRequest\x1a(.pawl.api.v1.ListBuildExecutionsResponse\"\x03\x90\x02\x01\x12T\n\x06Replay\x12!.pawl.api.v1.ReplayOnBuildRequest\x1a\".pawl.api.v1.ReplayOnBuildResponse\"\x03\x90\x02\x02\x12K\n\x06\x44\x65lete\x12\x1f.pawl.api.v1.DeleteBuildRequest\x1a .pawl.api.v1.DeleteBuildResponseB4Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x17pawl/api/v1/build.proto\x12\x0bpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x17pawl/api/v1/drain.proto\x1a\x1apawl/api/v1/function.proto\x1a\x17pawl/api/v1/waker.proto\"\xd9\x05\n\x05\x42uild\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x13\n\x0b\x61pplication\x18\x02 \x01(\t\x12)\n\x06status\x18\x03 \x01(\x0e\x32\x19.pawl.api.v1.Build.Status\x12\x0f\n\x07percent\x18\x04 \x01(\x05\x12+\n\x07\x63reated\x18\x05 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12,\n\x08promoted\x18\x06 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x17\n\x0fopen_executions\x18\x07 \x01(\x03\x12\x12\n\nopen_tasks\x18\x08 \x01(\x03\x12\x0f\n\x07workers\x18\t \x03(\t\x12\x11\n\tfunctions\x18\n \x03(\t\x12\r\n\x05steps\x18\x0b \x03(\t\x12\x10\n\x08unserved\x18\x0c \x03(\t\x12)\n\x05total\x18\r \x01(\x0b\x32\x1a.pawl.api.v1.BuildOutcomes\x12*\n\x06recent\x18\x0e \x01(\x0b\x32\x1a.pawl.api.v1.BuildOutcomes\x12\x30\n\x0crecent_since\x18\x0f \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x0f\n\x07\x64rained\x18\x10 \x01(\x08\x12\x10\n\x08previous\x18\x11 \x01(\x08\x12\x12\n\nunassigned\x18\x12 \x01(\x03\x12\x10\n\x08\x62lockers\x18\x13 \x03(\t\x12!\n\x05waker\x18\x1e \x01(\x0b\x32\x12.pawl.api.v1.Waker\x12\x11\n\tunhealthy\x18( \x01(\x08\x12\x1c\n\x14misses_outside_calls\x18) \x01(\x08\x12\x18\n\x10stalls_truncated\x18* \x01(\x08\"d\n\x06Status\x12\x16\n\x12STATUS_UNSPECIFIED\x10\x00\x12\x0e\n\nREGISTERED\x10\x01\x12\n\n\x06\x43\x41NARY\x10\x02\x12\x0b\n\x07\x43URRENT\x10\x03\x12\x0c\n\x08\x44RAINING\x10\x04\x12\x0b\n\x07\x44RAINED\x10\x05\"\xa9\x01\n\rBuildOutcomes\x12\x11\n\tcompleted\x18\x01 \x01(\x03\x12\x0e\n\x06\x66\x61iled\x18\x02 \x01(\x03\x12\x12\n\nterminated\x18\x03 \x01(\x03\x12\x14\n\x0c\x66\x61ilure_rate\x18\x04 \x01(\x01\x12\x1c\n\x14mean_duration_millis\x18\x05 \x01(\x03\x12\x0c\n\x04open\x18\x06 \x01(\x03\x12\x0f\n\x07stalled\x18\x07 \x01(\x03\x12\x0e\n\x06parked\x18\x08 \x01(\x03\"\x9d\x01\n\x14RegisterBuildRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x37\n\tfunctions\x18\x02 \x03(\x0b\x32$.pawl.api.v1.RegisterFunctionRequest\x12(\n\x05steps\x18\x03 \x03(\x0b\x32\x19.pawl.api.v1.StepDefaults\x12\x14\n\x0c\x64omain_steps\x18\x04 \x03(\t\"f\n\x15RegisterBuildResponse\x12)\n\x06status\x18\x01 \x01(\x0e\x32\x19.pawl.api.v1.Build.Status\x12\x10\n\x08warnings\x18\x02 \x03(\t\x12\x10\n\x08position\x18\x03 \x01(\t\"\xa2\x01\n\x13PromoteBuildRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x14\n\x07percent\x18\x02 \x01(\x05H\x00\x88\x01\x01\x12\r\n\x05\x66orce\x18\x03 \x01(\x08\x12\x0c\n\x04take\x18\x04 \x01(\x08\x12\x12\n\nrequest_id\x18\x05 \x01(\t\x12\x0f\n\x07\x64ry_run\x18\x06 \x01(\x08\x12\x19\n\x11skip_worker_check\x18\x14 \x01(\x08\x42\n\n\x08_percent\"o\n\x14PromoteBuildResponse\x12!\n\x05\x62uild\x18\x01 \x01(\x0b\x32\x12.pawl.api.v1.Build\x12\x10\n\x08replaced\x18\x02 \x03(\t\x12\x10\n\x08warnings\x18\x03 \x03(\t\x12\x10\n\x08position\x18\x04 \x01(\t\"I\n\x11ListBuildsRequest\x12\x13\n\x0b\x61pplication\x18\x01 \x01(\t\x12\x1f\n\x04read\x18\x02 \x01(\x0b\x32\x11.pawl.api.v1.Read\"]\n\x12ListBuildsResponse\x12\"\n\x06\x62uilds\x18\x01 \x03(\x0b\x32\x12.pawl.api.v1.Build\x12\x11\n\tunreached\x18\x02 \x03(\t\x12\x10\n\x08position\x18\x03 \x01(\t\"@\n\x0fGetBuildRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x1f\n\x04read\x18\x02 \x01(\x0b\x32\x11.pawl.api.v1.Read\"G\n\x10GetBuildResponse\x12!\n\x05\x62uild\x18\x01 \x01(\x0b\x32\x12.pawl.api.v1.Build\x12\x10\n\x08position\x18\x02 \x01(\t\"G\n\x12\x44\x65leteBuildRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x12\n\nrequest_id\x18\x02 \x01(\t\x12\x0f\n\x07\x64ry_run\x18\x03 \x01(\x08\"\'\n\x13\x44\x65leteBuildResponse\x12\x10\n\x08position\x18\x01 \x01(\t2\xa3\x05\n\x0c\x42uildService\x12V\n\x08Register\x12!.pawl.api.v1.RegisterBuildRequest\x1a\".pawl.api.v1.RegisterBuildResponse\"\x03\x90\x02\x02\x12N\n\x07Promote\x12 .pawl.api.v1.PromoteBuildRequest\x1a!.pawl.api.v1.PromoteBuildResponse\x12G\n\x08SetWaker\x12\x1c.pawl.api.v1.SetWakerRequest\x1a\x1d.pawl.api.v1.SetWakerResponse\x12L\n\x04List\x12\x1e.pawl.api.v1.ListBuildsRequest\x1a\x1f.pawl.api.v1.ListBuildsResponse\"\x03\x90\x02\x01\x12G\n\x03Get\x12\x1c.pawl.api.v1.GetBuildRequest\x1a\x1d.pawl.api.v1.GetBuildResponse\"\x03\x90\x02\x01\x12h\n\x0eListExecutions\x12\'.pawl.api.v1.ListBuildExecutionsRequest\x1a(.pawl.api.v1.ListBuildExecutionsResponse\"\x03\x90\x02\x01\x12T\n\x06Replay\x12!.pawl.api.v1.ReplayOnBuildRequest\x1a\".pawl.api.v1.ReplayOnBuildResponse\"\x03\x90\x02\x02\x12K\n\x06\x44\x65lete\x12\x1f.pawl.api.v1.DeleteBuildRequest\x1a .pawl.api.v1.DeleteBuildResponseB4Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -48,31 +48,31 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_BUILDSERVICE'].methods_by_name['Replay']._loaded_options = None
   _globals['_BUILDSERVICE'].methods_by_name['Replay']._serialized_options = b'\220\002\002'
   _globals['_BUILD']._serialized_start=178
-  _globals['_BUILD']._serialized_end=832
-  _globals['_BUILD_STATUS']._serialized_start=732
-  _globals['_BUILD_STATUS']._serialized_end=832
-  _globals['_BUILDOUTCOMES']._serialized_start=834
-  _globals['_BUILDOUTCOMES']._serialized_end=956
-  _globals['_REGISTERBUILDREQUEST']._serialized_start=959
-  _globals['_REGISTERBUILDREQUEST']._serialized_end=1116
-  _globals['_REGISTERBUILDRESPONSE']._serialized_start=1118
-  _globals['_REGISTERBUILDRESPONSE']._serialized_end=1220
-  _globals['_PROMOTEBUILDREQUEST']._serialized_start=1223
-  _globals['_PROMOTEBUILDREQUEST']._serialized_end=1358
-  _globals['_PROMOTEBUILDRESPONSE']._serialized_start=1360
-  _globals['_PROMOTEBUILDRESPONSE']._serialized_end=1471
-  _globals['_LISTBUILDSREQUEST']._serialized_start=1473
-  _globals['_LISTBUILDSREQUEST']._serialized_end=1546
-  _globals['_LISTBUILDSRESPONSE']._serialized_start=1548
-  _globals['_LISTBUILDSRESPONSE']._serialized_end=1641
-  _globals['_GETBUILDREQUEST']._serialized_start=1643
-  _globals['_GETBUILDREQUEST']._serialized_end=1707
-  _globals['_GETBUILDRESPONSE']._serialized_start=1709
-  _globals['_GETBUILDRESPONSE']._serialized_end=1780
-  _globals['_DELETEBUILDREQUEST']._serialized_start=1782
-  _globals['_DELETEBUILDREQUEST']._serialized_end=1853
-  _globals['_DELETEBUILDRESPONSE']._serialized_start=1855
-  _globals['_DELETEBUILDRESPONSE']._serialized_end=1894
-  _globals['_BUILDSERVICE']._serialized_start=1897
-  _globals['_BUILDSERVICE']._serialized_end=2572
+  _globals['_BUILD']._serialized_end=907
+  _globals['_BUILD_STATUS']._serialized_start=807
+  _globals['_BUILD_STATUS']._serialized_end=907
+  _globals['_BUILDOUTCOMES']._serialized_start=910
+  _globals['_BUILDOUTCOMES']._serialized_end=1079
+  _globals['_REGISTERBUILDREQUEST']._serialized_start=1082
+  _globals['_REGISTERBUILDREQUEST']._serialized_end=1239
+  _globals['_REGISTERBUILDRESPONSE']._serialized_start=1241
+  _globals['_REGISTERBUILDRESPONSE']._serialized_end=1343
+  _globals['_PROMOTEBUILDREQUEST']._serialized_start=1346
+  _globals['_PROMOTEBUILDREQUEST']._serialized_end=1508
+  _globals['_PROMOTEBUILDRESPONSE']._serialized_start=1510
+  _globals['_PROMOTEBUILDRESPONSE']._serialized_end=1621
+  _globals['_LISTBUILDSREQUEST']._serialized_start=1623
+  _globals['_LISTBUILDSREQUEST']._serialized_end=1696
+  _globals['_LISTBUILDSRESPONSE']._serialized_start=1698
+  _globals['_LISTBUILDSRESPONSE']._serialized_end=1791
+  _globals['_GETBUILDREQUEST']._serialized_start=1793
+  _globals['_GETBUILDREQUEST']._serialized_end=1857
+  _globals['_GETBUILDRESPONSE']._serialized_start=1859
+  _globals['_GETBUILDRESPONSE']._serialized_end=1930
+  _globals['_DELETEBUILDREQUEST']._serialized_start=1932
+  _globals['_DELETEBUILDREQUEST']._serialized_end=2003
+  _globals['_DELETEBUILDRESPONSE']._serialized_start=2005
+  _globals['_DELETEBUILDRESPONSE']._serialized_end=2044
+  _globals['_BUILDSERVICE']._serialized_start=2047
+  _globals['_BUILDSERVICE']._serialized_end=2722
 # @@protoc_insertion_point(module_scope)

@@ -12,7 +12,7 @@ from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Map
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class Build(_message.Message):
-    __slots__ = ("name", "application", "status", "percent", "created", "promoted", "open_executions", "open_tasks", "workers", "functions", "steps", "unserved", "total", "recent", "recent_since", "drained", "previous", "unassigned", "blockers", "waker")
+    __slots__ = ("name", "application", "status", "percent", "created", "promoted", "open_executions", "open_tasks", "workers", "functions", "steps", "unserved", "total", "recent", "recent_since", "drained", "previous", "unassigned", "blockers", "waker", "unhealthy", "misses_outside_calls", "stalls_truncated")
     class Status(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         STATUS_UNSPECIFIED: _ClassVar[Build.Status]
@@ -47,6 +47,9 @@ class Build(_message.Message):
     UNASSIGNED_FIELD_NUMBER: _ClassVar[int]
     BLOCKERS_FIELD_NUMBER: _ClassVar[int]
     WAKER_FIELD_NUMBER: _ClassVar[int]
+    UNHEALTHY_FIELD_NUMBER: _ClassVar[int]
+    MISSES_OUTSIDE_CALLS_FIELD_NUMBER: _ClassVar[int]
+    STALLS_TRUNCATED_FIELD_NUMBER: _ClassVar[int]
     name: str
     application: str
     status: Build.Status
@@ -67,21 +70,30 @@ class Build(_message.Message):
     unassigned: int
     blockers: _containers.RepeatedScalarFieldContainer[str]
     waker: _waker_pb2.Waker
-    def __init__(self, name: _Optional[str] = ..., application: _Optional[str] = ..., status: _Optional[_Union[Build.Status, str]] = ..., percent: _Optional[int] = ..., created: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., promoted: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., open_executions: _Optional[int] = ..., open_tasks: _Optional[int] = ..., workers: _Optional[_Iterable[str]] = ..., functions: _Optional[_Iterable[str]] = ..., steps: _Optional[_Iterable[str]] = ..., unserved: _Optional[_Iterable[str]] = ..., total: _Optional[_Union[BuildOutcomes, _Mapping]] = ..., recent: _Optional[_Union[BuildOutcomes, _Mapping]] = ..., recent_since: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., drained: bool = ..., previous: bool = ..., unassigned: _Optional[int] = ..., blockers: _Optional[_Iterable[str]] = ..., waker: _Optional[_Union[_waker_pb2.Waker, _Mapping]] = ...) -> None: ...
+    unhealthy: bool
+    misses_outside_calls: bool
+    stalls_truncated: bool
+    def __init__(self, name: _Optional[str] = ..., application: _Optional[str] = ..., status: _Optional[_Union[Build.Status, str]] = ..., percent: _Optional[int] = ..., created: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., promoted: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., open_executions: _Optional[int] = ..., open_tasks: _Optional[int] = ..., workers: _Optional[_Iterable[str]] = ..., functions: _Optional[_Iterable[str]] = ..., steps: _Optional[_Iterable[str]] = ..., unserved: _Optional[_Iterable[str]] = ..., total: _Optional[_Union[BuildOutcomes, _Mapping]] = ..., recent: _Optional[_Union[BuildOutcomes, _Mapping]] = ..., recent_since: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., drained: bool = ..., previous: bool = ..., unassigned: _Optional[int] = ..., blockers: _Optional[_Iterable[str]] = ..., waker: _Optional[_Union[_waker_pb2.Waker, _Mapping]] = ..., unhealthy: bool = ..., misses_outside_calls: bool = ..., stalls_truncated: bool = ...) -> None: ...
 
 class BuildOutcomes(_message.Message):
-    __slots__ = ("completed", "failed", "terminated", "failure_rate", "mean_duration_millis")
+    __slots__ = ("completed", "failed", "terminated", "failure_rate", "mean_duration_millis", "open", "stalled", "parked")
     COMPLETED_FIELD_NUMBER: _ClassVar[int]
     FAILED_FIELD_NUMBER: _ClassVar[int]
     TERMINATED_FIELD_NUMBER: _ClassVar[int]
     FAILURE_RATE_FIELD_NUMBER: _ClassVar[int]
     MEAN_DURATION_MILLIS_FIELD_NUMBER: _ClassVar[int]
+    OPEN_FIELD_NUMBER: _ClassVar[int]
+    STALLED_FIELD_NUMBER: _ClassVar[int]
+    PARKED_FIELD_NUMBER: _ClassVar[int]
     completed: int
     failed: int
     terminated: int
     failure_rate: float
     mean_duration_millis: int
-    def __init__(self, completed: _Optional[int] = ..., failed: _Optional[int] = ..., terminated: _Optional[int] = ..., failure_rate: _Optional[float] = ..., mean_duration_millis: _Optional[int] = ...) -> None: ...
+    open: int
+    stalled: int
+    parked: int
+    def __init__(self, completed: _Optional[int] = ..., failed: _Optional[int] = ..., terminated: _Optional[int] = ..., failure_rate: _Optional[float] = ..., mean_duration_millis: _Optional[int] = ..., open: _Optional[int] = ..., stalled: _Optional[int] = ..., parked: _Optional[int] = ...) -> None: ...
 
 class RegisterBuildRequest(_message.Message):
     __slots__ = ("name", "functions", "steps", "domain_steps")
@@ -106,20 +118,22 @@ class RegisterBuildResponse(_message.Message):
     def __init__(self, status: _Optional[_Union[Build.Status, str]] = ..., warnings: _Optional[_Iterable[str]] = ..., position: _Optional[str] = ...) -> None: ...
 
 class PromoteBuildRequest(_message.Message):
-    __slots__ = ("name", "percent", "force", "take", "request_id", "dry_run")
+    __slots__ = ("name", "percent", "force", "take", "request_id", "dry_run", "skip_worker_check")
     NAME_FIELD_NUMBER: _ClassVar[int]
     PERCENT_FIELD_NUMBER: _ClassVar[int]
     FORCE_FIELD_NUMBER: _ClassVar[int]
     TAKE_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     DRY_RUN_FIELD_NUMBER: _ClassVar[int]
+    SKIP_WORKER_CHECK_FIELD_NUMBER: _ClassVar[int]
     name: str
     percent: int
     force: bool
     take: bool
     request_id: str
     dry_run: bool
-    def __init__(self, name: _Optional[str] = ..., percent: _Optional[int] = ..., force: bool = ..., take: bool = ..., request_id: _Optional[str] = ..., dry_run: bool = ...) -> None: ...
+    skip_worker_check: bool
+    def __init__(self, name: _Optional[str] = ..., percent: _Optional[int] = ..., force: bool = ..., take: bool = ..., request_id: _Optional[str] = ..., dry_run: bool = ..., skip_worker_check: bool = ...) -> None: ...
 
 class PromoteBuildResponse(_message.Message):
     __slots__ = ("build", "replaced", "warnings", "position")

@@ -255,20 +255,40 @@ class DeleteDefinitionResponse(_message.Message):
     def __init__(self, position: _Optional[str] = ...) -> None: ...
 
 class GetTaskTypeRequest(_message.Message):
-    __slots__ = ("name", "read")
+    __slots__ = ("name", "read", "effective", "build")
     NAME_FIELD_NUMBER: _ClassVar[int]
     READ_FIELD_NUMBER: _ClassVar[int]
+    EFFECTIVE_FIELD_NUMBER: _ClassVar[int]
+    BUILD_FIELD_NUMBER: _ClassVar[int]
     name: str
     read: _common_pb2.Read
-    def __init__(self, name: _Optional[str] = ..., read: _Optional[_Union[_common_pb2.Read, _Mapping]] = ...) -> None: ...
+    effective: bool
+    build: str
+    def __init__(self, name: _Optional[str] = ..., read: _Optional[_Union[_common_pb2.Read, _Mapping]] = ..., effective: bool = ..., build: _Optional[str] = ...) -> None: ...
 
 class GetTaskTypeResponse(_message.Message):
-    __slots__ = ("task_type", "position")
+    __slots__ = ("task_type", "position", "effective", "build", "overridden", "declared")
     TASK_TYPE_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
+    EFFECTIVE_FIELD_NUMBER: _ClassVar[int]
+    BUILD_FIELD_NUMBER: _ClassVar[int]
+    OVERRIDDEN_FIELD_NUMBER: _ClassVar[int]
+    DECLARED_FIELD_NUMBER: _ClassVar[int]
     task_type: TaskType
     position: str
-    def __init__(self, task_type: _Optional[_Union[TaskType, _Mapping]] = ..., position: _Optional[str] = ...) -> None: ...
+    effective: bool
+    build: str
+    overridden: bool
+    declared: _containers.RepeatedCompositeFieldContainer[StepOptions]
+    def __init__(self, task_type: _Optional[_Union[TaskType, _Mapping]] = ..., position: _Optional[str] = ..., effective: bool = ..., build: _Optional[str] = ..., overridden: bool = ..., declared: _Optional[_Iterable[_Union[StepOptions, _Mapping]]] = ...) -> None: ...
+
+class StepOptions(_message.Message):
+    __slots__ = ("build", "source")
+    BUILD_FIELD_NUMBER: _ClassVar[int]
+    SOURCE_FIELD_NUMBER: _ClassVar[int]
+    build: str
+    source: str
+    def __init__(self, build: _Optional[str] = ..., source: _Optional[str] = ...) -> None: ...
 
 class ListTaskTypesRequest(_message.Message):
     __slots__ = ("read",)
@@ -345,13 +365,15 @@ class RollbackDefinitionRequest(_message.Message):
     def __init__(self, kind: _Optional[_Union[DefinitionKind, str]] = ..., name: _Optional[str] = ..., to_revision: _Optional[int] = ..., if_revision: _Optional[int] = ..., reason: _Optional[str] = ..., dry_run: bool = ..., request_id: _Optional[str] = ...) -> None: ...
 
 class RollbackDefinitionResponse(_message.Message):
-    __slots__ = ("position", "revision", "unchanged", "preview")
+    __slots__ = ("position", "revision", "unchanged", "preview", "warnings")
     POSITION_FIELD_NUMBER: _ClassVar[int]
     REVISION_FIELD_NUMBER: _ClassVar[int]
     UNCHANGED_FIELD_NUMBER: _ClassVar[int]
     PREVIEW_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
     position: str
     revision: int
     unchanged: bool
     preview: _policy_pb2.ChangePreview
-    def __init__(self, position: _Optional[str] = ..., revision: _Optional[int] = ..., unchanged: bool = ..., preview: _Optional[_Union[_policy_pb2.ChangePreview, _Mapping]] = ...) -> None: ...
+    warnings: _containers.RepeatedCompositeFieldContainer[_common_pb2.Problem]
+    def __init__(self, position: _Optional[str] = ..., revision: _Optional[int] = ..., unchanged: bool = ..., preview: _Optional[_Union[_policy_pb2.ChangePreview, _Mapping]] = ..., warnings: _Optional[_Iterable[_Union[_common_pb2.Problem, _Mapping]]] = ...) -> None: ...

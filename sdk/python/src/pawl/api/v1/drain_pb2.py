@@ -24,7 +24,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x17pawl/api/v1/drain.proto\x12\x0bpawl.api.v1\"9\n\x1aListBuildExecutionsRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\r\n\x05\x61\x66ter\x18\x02 \x01(\t\"W\n\x1bListBuildExecutionsResponse\x12*\n\nexecutions\x18\x01 \x03(\x0b\x32\x16.pawl.api.v1.DrainItem\x12\x0c\n\x04next\x18\x02 \x01(\t\"U\n\x14ReplayOnBuildRequest\x12\x14\n\x0c\x65xecution_id\x18\x01 \x01(\t\x12\x0e\n\x06target\x18\x02 \x01(\t\x12\x17\n\x0ftimeout_seconds\x18\x03 \x01(\x05\"=\n\x15ReplayOnBuildResponse\x12$\n\x04item\x18\x01 \x01(\x0b\x32\x16.pawl.api.v1.DrainItem\"\x88\x02\n\tDrainItem\x12\x14\n\x0c\x65xecution_id\x18\x01 \x01(\t\x12\x12\n\ndefinition\x18\x02 \x01(\t\x12-\n\x06status\x18\x03 \x01(\x0e\x32\x1d.pawl.api.v1.DrainItem.Status\x12\x0e\n\x06reason\x18\x04 \x01(\t\x12\x0e\n\x06\x64igest\x18\x05 \x01(\t\x12\x11\n\tparent_id\x18\x06 \x01(\t\"o\n\x06Status\x12\x16\n\x12STATUS_UNSPECIFIED\x10\x00\x12\x0b\n\x07MOVABLE\x10\x01\x12\t\n\x05MOVED\x10\x02\x12\r\n\tDIFFERENT\x10\x03\x12\x0b\n\x07REFUSED\x10\x04\x12\n\n\x06\x41\x43TIVE\x10\x05\x12\r\n\tUNCHECKED\x10\x06\"\x8b\x01\n\tDrainPlan\x12\r\n\x05\x62uild\x18\x01 \x01(\t\x12\x0e\n\x06target\x18\x02 \x01(\t\x12\x0e\n\x06\x64igest\x18\x03 \x01(\t\x12\x0f\n\x07warning\x18\x04 \x01(\t\x12*\n\nexecutions\x18\x05 \x03(\x0b\x32\x16.pawl.api.v1.DrainItem\x12\x12\n\nincomplete\x18\x06 \x01(\x08\x42\x34Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x17pawl/api/v1/drain.proto\x12\x0bpawl.api.v1\"9\n\x1aListBuildExecutionsRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\r\n\x05\x61\x66ter\x18\x02 \x01(\t\"W\n\x1bListBuildExecutionsResponse\x12*\n\nexecutions\x18\x01 \x03(\x0b\x32\x16.pawl.api.v1.DrainItem\x12\x0c\n\x04next\x18\x02 \x01(\t\"U\n\x14ReplayOnBuildRequest\x12\x14\n\x0c\x65xecution_id\x18\x01 \x01(\t\x12\x0e\n\x06target\x18\x02 \x01(\t\x12\x17\n\x0ftimeout_seconds\x18\x03 \x01(\x05\"=\n\x15ReplayOnBuildResponse\x12$\n\x04item\x18\x01 \x01(\x0b\x32\x16.pawl.api.v1.DrainItem\"\x9d\x02\n\tDrainItem\x12\x14\n\x0c\x65xecution_id\x18\x01 \x01(\t\x12\x12\n\ndefinition\x18\x02 \x01(\t\x12-\n\x06status\x18\x03 \x01(\x0e\x32\x1d.pawl.api.v1.DrainItem.Status\x12\x0e\n\x06reason\x18\x04 \x01(\t\x12\x0e\n\x06\x64igest\x18\x05 \x01(\t\x12\x11\n\tparent_id\x18\x06 \x01(\t\x12\x13\n\x0bnot_started\x18\x14 \x01(\x08\"o\n\x06Status\x12\x16\n\x12STATUS_UNSPECIFIED\x10\x00\x12\x0b\n\x07MOVABLE\x10\x01\x12\t\n\x05MOVED\x10\x02\x12\r\n\tDIFFERENT\x10\x03\x12\x0b\n\x07REFUSED\x10\x04\x12\n\n\x06\x41\x43TIVE\x10\x05\x12\r\n\tUNCHECKED\x10\x06\"\x8b\x01\n\tDrainPlan\x12\r\n\x05\x62uild\x18\x01 \x01(\t\x12\x0e\n\x06target\x18\x02 \x01(\t\x12\x0e\n\x06\x64igest\x18\x03 \x01(\t\x12\x0f\n\x07warning\x18\x04 \x01(\t\x12*\n\nexecutions\x18\x05 \x03(\x0b\x32\x16.pawl.api.v1.DrainItem\x12\x12\n\nincomplete\x18\x06 \x01(\x08\x42\x34Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -41,9 +41,9 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_REPLAYONBUILDRESPONSE']._serialized_start=275
   _globals['_REPLAYONBUILDRESPONSE']._serialized_end=336
   _globals['_DRAINITEM']._serialized_start=339
-  _globals['_DRAINITEM']._serialized_end=603
-  _globals['_DRAINITEM_STATUS']._serialized_start=492
-  _globals['_DRAINITEM_STATUS']._serialized_end=603
-  _globals['_DRAINPLAN']._serialized_start=606
-  _globals['_DRAINPLAN']._serialized_end=745
+  _globals['_DRAINITEM']._serialized_end=624
+  _globals['_DRAINITEM_STATUS']._serialized_start=513
+  _globals['_DRAINITEM_STATUS']._serialized_end=624
+  _globals['_DRAINPLAN']._serialized_start=627
+  _globals['_DRAINPLAN']._serialized_end=766
 # @@protoc_insertion_point(module_scope)

@@ -39,7 +39,7 @@ class ReplayOnBuildResponse(_message.Message):
     def __init__(self, item: _Optional[_Union[DrainItem, _Mapping]] = ...) -> None: ...
 
 class DrainItem(_message.Message):
-    __slots__ = ("execution_id", "definition", "status", "reason", "digest", "parent_id")
+    __slots__ = ("execution_id", "definition", "status", "reason", "digest", "parent_id", "not_started")
     class Status(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         STATUS_UNSPECIFIED: _ClassVar[DrainItem.Status]
@@ -62,13 +62,15 @@ class DrainItem(_message.Message):
     REASON_FIELD_NUMBER: _ClassVar[int]
     DIGEST_FIELD_NUMBER: _ClassVar[int]
     PARENT_ID_FIELD_NUMBER: _ClassVar[int]
+    NOT_STARTED_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     definition: str
     status: DrainItem.Status
     reason: str
     digest: str
     parent_id: str
-    def __init__(self, execution_id: _Optional[str] = ..., definition: _Optional[str] = ..., status: _Optional[_Union[DrainItem.Status, str]] = ..., reason: _Optional[str] = ..., digest: _Optional[str] = ..., parent_id: _Optional[str] = ...) -> None: ...
+    not_started: bool
+    def __init__(self, execution_id: _Optional[str] = ..., definition: _Optional[str] = ..., status: _Optional[_Union[DrainItem.Status, str]] = ..., reason: _Optional[str] = ..., digest: _Optional[str] = ..., parent_id: _Optional[str] = ..., not_started: bool = ...) -> None: ...
 
 class DrainPlan(_message.Message):
     __slots__ = ("build", "target", "digest", "warning", "executions", "incomplete")
