@@ -2215,6 +2215,9 @@ type TriggerPlan = trigger.TriggerPlan
 // BuildRetention is [deploy.BuildRetention].
 const BuildRetention = deploy.BuildRetention
 
+// BuildUsage is [deploy.BuildUsage].
+type BuildUsage = deploy.BuildUsage
+
 // MaxBuilds is [deploy.MaxBuilds].
 const MaxBuilds = deploy.MaxBuilds
 
@@ -2547,6 +2550,9 @@ type Question = view.Question
 
 // QueueInfo is [view.QueueInfo].
 type QueueInfo = view.QueueInfo
+
+// QueueLoad is [view.QueueLoad].
+type QueueLoad = view.QueueLoad
 
 // RecordedPayload is [view.RecordedPayload].
 type RecordedPayload = view.RecordedPayload

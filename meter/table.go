@@ -52,7 +52,8 @@ var (
 
 // The metrics of pinned builds.
 var (
-	_ = part("Builds", "Every node reports the whole cluster. Only builds with a share or with open work have series.")
+	_ = part("Builds", "Every node reports the whole cluster. Only builds with a share or with open work have series. "+
+		"An application without workers and tasks for 7 days has no series, and counts as `(others)`.")
 
 	BuildShare      = figure(Gauge, "pawl_build_share_percent", "Percentage of the application's new executions that the build receives.", "build")
 	BuildExecutions = figure(Gauge, "pawl_build_open_executions", "Open executions that are pinned to the build.", "build")
@@ -62,6 +63,10 @@ var (
 	BuildWorkers    = figure(Gauge, "pawl_build_workers", "Connected workers of the build.", "build")
 	BuildUnserved   = figure(Gauge, "pawl_build_unserved_queues", "Functions and steps of the build that no connected worker serves.", "build")
 	BuildFinished   = figure(Counter, "pawl_build_executions_ended_total", "Executions that finished on the build. The status is COMPLETED or FAILED, which includes timeouts.", "build", "status")
+
+	ApplicationBuilds     = figure(Gauge, "pawl_application_builds", "Registered builds of the application.", "application")
+	ApplicationBuildBytes = figure(Gauge, "pawl_application_build_bytes", "Size of the declarations of the application's builds.", "application")
+	ApplicationBuildQuota = figure(Gauge, "pawl_application_build_quota_percent", "Use of the application's quota of builds or bytes, which other applications reduce. At 100, its new builds are refused.", "application")
 )
 
 // The metrics of definitions.

@@ -94,7 +94,7 @@ func TestPageOfLimitsHasThoseOfTheCode(t *testing.T) {
 		"Entity state size":                                   spellBytes(fsm.MaxEntityState),
 		"Waiting calls per entity":                            spellCount(fsm.MaxEntityWaiters),
 		"Methods per entity type":                             spellCount(fsm.MaxEntityMethods),
-		"Builds":                                              spellCount(fsm.MaxBuilds),
+		"Builds per application":                              spellCount(fsm.MaxBuilds),
 		"Functions and steps per build":                       spellCount(fsm.MaxBuildDeclarations),
 		"Priority":                                            spellCount(fsm.MaxPriority),
 		"Script size":                                         spellBytes(builtin.MaxSource),

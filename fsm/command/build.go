@@ -141,7 +141,7 @@ func (c *PromoteBuild) validate() *Rejection {
 // FullShare is the PromoteBuild.Percent that makes a build current.
 const FullShare = 100
 
-// DeleteBuild deletes a drained build. Its queues remain for BuildRetention, so that finished tasks are archived with their names.
+// DeleteBuild deletes a drained build. Its queues remain for at least BuildRetention.
 type DeleteBuild struct{ Build string }
 
 func (c *DeleteBuild) auditTarget() string { return c.Build }

@@ -294,6 +294,7 @@ const fragmentsTable store.TableID = 9
 
 func TestBytesOfRecordsAreForEver(t *testing.T) {
 	registered := newTwin(t)
+	registered.a.Version, registered.b.Version = command.Version18, command.Version18
 	registered.must(&command.RegisterFunction{Name: "f", Version: 1, Protocol: 2}) // A client's registration would store a flag of Version18.
 	secrets := registered.startFunction("f")
 	secrets.a.Version, secrets.b.Version = command.Version14, command.Version14

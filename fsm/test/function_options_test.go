@@ -21,8 +21,11 @@ type callerRun struct {
 	past *outside
 }
 
-func newCallerRun(t *testing.T) callerRun {
+func newCallerRun(t *testing.T) callerRun { return newCallerRunAt(t, command.Newest) }
+
+func newCallerRunAt(t *testing.T, version command.Version) callerRun {
 	w, past := leavers(t)
+	w.a.Version, w.b.Version = version, version
 	w.restoreEvery = 3
 	w.must(&command.RegisterFunction{Name: "f", Version: 1, Protocol: 2})
 	w.must(&command.RegisterFunction{Name: "cart", Version: 1, Protocol: 2, Requests: []command.RequestDeclaration{{Name: "add", Starts: true}}})
@@ -112,7 +115,7 @@ func sendToCart(n int) command.Call {
 
 // livedCallOptions returns a State with call options, a signal key, a child compensation and rows in CallOrder.
 func livedCallOptions(t *testing.T) *state.State {
-	f := newCallerRun(t)
+	f := newCallerRunAt(t, command.Version18)
 	f.a.Version, f.b.Version = command.Version17, command.Version17
 	f.requireSchemaCheck("Account.withdraw")
 	c := compensatedWithdrawal("a", 1)

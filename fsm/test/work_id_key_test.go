@@ -37,8 +37,8 @@ func (f callerRun) in(w *twin) protocol2Run {
 }
 
 func livedKeys(t *testing.T) *state.State {
-	f := newKeyedCluster(t, "a")
-	f.a.Version, f.b.Version = command.Version18, command.Version18
+	f := newCallerRunAt(t, command.Version18)
+	f.a.ValueSecret, f.b.ValueSecret = "a", "a"
 	f.must(&command.StartExecution{Name: "cart", Key: "k"})
 	f.record(keyedCall(def.CallChild, "cart", "k", `{"n":1}`))
 	return f.a

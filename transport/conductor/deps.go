@@ -122,6 +122,8 @@ type Deps struct {
 	// Upcoming gives the next times of a schedule after one, at most n, ascending.
 	Upcoming func(v fsm.View, s *def.Schedule, after fsm.Millis, n int) ([]fsm.Occurrence, error)
 	Node     func() string // name of the node, for errors
+	// ServedQueues returns the queues that have a worker on any node. It may be nil.
+	ServedQueues func(ctx context.Context) map[fsm.Queue]bool
 	// PeerPolls returns the result of API.Polls on the other nodes, and the client addresses of the nodes that
 	// did not answer. It may be nil.
 	PeerPolls func(ctx context.Context) (found []PollData, unanswered []string)

@@ -1,15 +1,9 @@
 package conductor
 
 import (
-	"slices"
-
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/meter"
 )
-
-// maxQueueFigures bounds the queues that have figures of their own: those with most tasks.
-// Whoever makes a queue for each customer would fill the memory of Prometheus.
-const maxQueueFigures = 500
 
 func metricRoutes() []route {
 	about := "Get this node's metrics in the Prometheus text format"
@@ -23,7 +17,7 @@ func metricRoutes() []route {
 func (a *API) metrics(c *call) (any, error) {
 	v := a.deps.Local()
 	past := a.deps.Views.Past(c.ctx, v)
-	all := append(queueFigures(v), meter.Late.Is(float64(a.late.Load())))
+	all := append(a.queueMetrics(c.ctx, v), meter.Late.Is(float64(a.late.Load())))
 	all = append(all, policyMetrics(v)...)
 	all = append(all, stallMetrics(v)...)
 	for s := fsm.Running; s.String() != ""; s++ {
@@ -45,36 +39,6 @@ func (a *API) metrics(c *call) (any, error) {
 		a.deps.Log.Error("failed to collect some metrics", "err", err)
 	}
 	return figures(text), nil
-}
-
-func queueFigures(v fsm.View) []meter.Sample {
-	var all []fsm.QueueInfo
-	otherRunnable := 0
-	for q := range v.Queues() {
-		if q.Queue != "" && q.Queue[0] != '$' {
-			all = append(all, q)
-		}
-	}
-	if len(all) > maxQueueFigures {
-		slices.SortStableFunc(all, func(a, b fsm.QueueInfo) int { return depth(&b) + b.Leased - depth(&a) - a.Leased })
-		rest := fsm.QueueInfo{Queue: "(others)"}
-		for _, q := range all[maxQueueFigures:] {
-			rest.Ready, rest.Leased, rest.Oldest = rest.Ready+depth(&q), rest.Leased+q.Leased, max(rest.Oldest, q.Oldest)
-			otherRunnable += v.Demand(q.Queue).Runnable
-		}
-		all = append(all[:maxQueueFigures], rest)
-	}
-	out := make([]meter.Sample, 0, 5*len(all))
-	for i, q := range all {
-		name, runnable := string(q.Queue), otherRunnable
-		if i < maxQueueFigures {
-			runnable = v.Demand(q.Queue).Runnable
-		}
-		out = append(out, meter.Runnable.Is(float64(runnable), name), meter.Demand.Is(float64(runnable+q.Leased), name))
-		out = append(out, meter.Waiting.Is(float64(depth(&q)), name), meter.Leased.Is(float64(q.Leased), name),
-			meter.Oldest.Is(float64(q.Oldest)/1000, name))
-	}
-	return out
 }
 
 func policyMetrics(v fsm.View) (out []meter.Sample) {

@@ -24,6 +24,7 @@ func (r *Report) builds(ctx context.Context, n *node) {
 	for _, b := range res.Builds {
 		r.build(b)
 	}
+	r.buildQuotas(n.metrics, res.Builds)
 }
 
 func (r *Report) build(b *apiv1.Build) {

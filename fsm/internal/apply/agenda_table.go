@@ -43,8 +43,8 @@ func doItem(s *state.State, i state.Item) (again bool) {
 		return trigger.DeliverMore(s, i)
 	case deploy.ItemShareMasks:
 		return deploy.ShareMoreMasks(s, i)
-	case deploy.ItemCollectBuilds:
-		return deploy.CollectBuilds(s, i)
+	case deploy.ItemCollectBuilds, deploy.ItemMarkQueues, deploy.ItemSweepQueues:
+		return deploy.Collect(s, i)
 	case archive.ItemDormant:
 		return archive.StartOldStays(s, i)
 	}

@@ -35,7 +35,7 @@ func putTasks(s *state.State, e *state.Execution, r *state.Remains) {
 	queues := make(map[state.QueueID]state.QueueID, len(r.Queues))
 	for _, q := range r.Queues {
 		if same, ok := s.Queues.Get(q.ID); ok && same.Name == q.Name {
-			queues[q.ID] = q.ID
+			queues[q.ID] = dispatch.MarkQueueUsed(s, same).ID
 		} else {
 			queues[q.ID] = build.AssignQueue(s, dispatch.InternQueue(s, q.Name, q.Limit), q.Build).ID
 		}

@@ -2,6 +2,7 @@ package build
 
 import (
 	"cmp"
+	"strings"
 
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
@@ -73,6 +74,23 @@ func PlainVersion(s *state.State, function string, version int32) int32 {
 // DomainVersion returns the highest version of a function that one of the domains has registered or polled. It returns
 // 0 if there is none above the versions of the workers without a domain.
 func DomainVersion(s *state.State, function string, domains []command.Domain) int32 {
+	return domainVersionWithout(s, function, domains, 0)
+}
+
+// DecidesDomainVersion reports whether a start in the domain of q would select another version if q were deleted.
+func DecidesDomainVersion(s *state.State, q *state.Queue) bool {
+	domain, name, _ := strings.Cut(string(q.Name), ":")
+	function, _, ok := def.ParseFunctionQueue(name)
+	d, defined := LookupDefinition(s, function, 0)
+	if !ok || !defined || q.Seen == 0 {
+		return false
+	}
+	domains, fallback := []command.Domain{{Type: "*", Domain: domain}}, cmp.Or(PlainVersion(s, function, 0), d.Version)
+	return cmp.Or(DomainVersion(s, function, domains), fallback) != cmp.Or(domainVersionWithout(s, function, domains, q.ID), fallback)
+}
+
+// domainVersionWithout is DomainVersion, but ignores the polls of one queue.
+func domainVersionWithout(s *state.State, function string, domains []command.Domain, ignored state.QueueID) int32 {
 	for p := range s.FunctionVersions(function, state.MaxScannedVersions) {
 		d, _ := LookupDefinition(s, function, p.Version)
 		if d.Domain == "" && d.AddedBy == "" {
@@ -80,7 +98,7 @@ func DomainVersion(s *state.State, function string, domains []command.Domain) in
 		}
 		name := p.Nodes[0].Queue()
 		for domain, rest := state.NextDomain(state.DomainFor(domains, name)); domain != "" || rest != ""; domain, rest = state.NextDomain(rest) {
-			if q, known := s.FindQueue(QueueName("", domain, name)); domain != "" && (domain == d.Domain || known && q.Seen != 0) {
+			if q, known := s.FindQueue(QueueName("", domain, name)); domain != "" && (domain == d.Domain || known && q.Seen != 0 && q.ID != ignored) {
 				return p.Version
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/internal/build"
+	"github.com/pawlhq/pawl/fsm/internal/dispatch"
 	"github.com/pawlhq/pawl/fsm/internal/state"
 	"github.com/pawlhq/pawl/fsm/types"
 )
@@ -17,7 +18,7 @@ const (
 	collectionInterval types.Millis = 3_600_000
 )
 
-// ItemCollectBuilds deletes unused builds and their queues.
+// ItemCollectBuilds deletes unused builds. If Item.Done is 1, a collection of queues follows.
 const ItemCollectBuilds state.ItemKind = 130
 
 // DeleteBuild deletes a build that is drained and receives no new work.
@@ -34,6 +35,9 @@ func DeleteBuild(s *state.State, c *command.DeleteBuild) (command.Result, *comma
 			state.Plural(b.Ready+b.Delayed+b.Leased, "open task", "open tasks"), "; run `pawl build wait ", c.Build, "` or `pawl build drain ", c.Build, "`")
 	}
 	removeBuild(s, c.Build)
+	for _, q := range build.QueuesWhere(s, func(q *state.Queue) bool { return q.Build == c.Build }) {
+		dispatch.MarkQueueUsed(s, q)
+	}
 	return command.Result{}, nil
 }
 
@@ -49,8 +53,17 @@ func removeBuild(s *state.State, name string) {
 
 // ScheduleBuildCollection starts a collection in the first entry of each interval. An idle cluster needs no timer.
 func ScheduleBuildCollection(s *state.State) {
-	if s.HasBuilds() && s.Now/collectionInterval != (s.Now-s.Scratch.Elapsed)/collectionInterval {
+	begins := func(interval types.Millis) bool { return s.Now/interval != (s.Now-s.Scratch.Elapsed)/interval }
+	if !begins(collectionInterval) {
+		return
+	}
+	switch withQueues := begins(queueCollectionInterval) && s.Since(dispatch.QueuesAreCollected); {
+	case s.HasBuilds() && withQueues:
+		s.Push(state.Item{Kind: ItemCollectBuilds, Done: 1})
+	case s.HasBuilds():
 		s.Push(state.Item{Kind: ItemCollectBuilds})
+	case withQueues:
+		beginQueueCollection(s)
 	}
 }
 
@@ -67,10 +80,7 @@ func CollectBuilds(s *state.State, i state.Item) (again bool) {
 			build.Touch(s, name)
 		} else if expired {
 			removeBuild(s, name)
-			s.Spend(len(queues[name]))
-			for _, q := range queues[name] {
-				s.Queues.Remove(q)
-			}
+			removeQueuesWithBuild(s, queues[name])
 		}
 		if s.Spend(1); s.Scratch.Steps <= 0 {
 			i.Cursor = name
@@ -78,9 +88,25 @@ func CollectBuilds(s *state.State, i state.Item) (again bool) {
 			return true
 		}
 	}
-	collectOrphanedQueues(s)
+	if !s.Since(dispatch.QueuesAreCollected) {
+		collectOrphanedQueues(s)
+	} else if i.Done == 1 {
+		beginQueueCollection(s)
+	}
 	collectApplications(s)
 	return false
+}
+
+// removeQueuesWithBuild deletes the queues of a collected build before dispatch.QueuesAreCollected. Later versions keep
+// a queue while it is paused, or while a finished task refers to it.
+func removeQueuesWithBuild(s *state.State, queues []*state.Queue) {
+	if s.Since(dispatch.QueuesAreCollected) {
+		return
+	}
+	s.Spend(len(queues))
+	for _, q := range queues {
+		s.Queues.Remove(q)
+	}
 }
 
 // hasBlockers reports whether other work needs code of a replaced build that the promoted builds have removed.
@@ -108,6 +134,7 @@ func hasBlockers(s *state.State, name string) bool {
 }
 
 // collectOrphanedQueues deletes the unused queues whose builds are not registered, up to MaxSteps in one collection.
+// It runs only before dispatch.QueuesAreCollected.
 func collectOrphanedQueues(s *state.State) {
 	orphaned := func(q *state.Queue) bool {
 		return q.Build != "" && !s.Builds.Has(q.Build) && !q.HasTasks() && build.CountExecutions(s, q.Build) == 0

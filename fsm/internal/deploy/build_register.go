@@ -13,9 +13,9 @@ import (
 
 // These limits bound the memory of builds, and the work of a registration or a promotion.
 const (
-	// MaxBuilds limits the builds of a cluster.
+	// MaxBuilds limits the builds of an application. Before applicationsHaveQuotas, it limits those of a cluster.
 	MaxBuilds = 2000
-	// maxBuildBytes limits the declarations of one build, and maxAllBuildBytes those of a cluster.
+	// maxBuildBytes limits the declarations of one build. maxAllBuildBytes has the same scope as MaxBuilds.
 	maxBuildBytes    = 4 * command.MaxCommandBytes
 	maxAllBuildBytes = 64 << 20
 )
@@ -38,7 +38,7 @@ func RegisterBuild(s *state.State, c *command.RegisterBuild) (command.Result, *c
 		rej = addBuild(s, c.Build)
 	}
 	if rej == nil && added != "" {
-		rej = storeBuildCode(s, c.Build, code)
+		rej = storeBuildCode(s, c.Build, code, !known)
 	}
 	if rej != nil {
 		return command.Result{}, rej
@@ -88,7 +88,10 @@ const deleteBuildsAdvice = "; find drained builds with `pawl build list`, and re
 // addBuild adds a build without declarations, and its application if that is new.
 func addBuild(s *state.State, name string) *command.Rejection {
 	app := build.ApplicationOf(name)
-	if s.BuildCode.Len() >= MaxBuilds || s.Applications.Len() >= MaxBuilds && !s.Applications.Has(app) {
+	switch hasQuotas := s.Since(applicationsHaveQuotas); {
+	case hasQuotas && s.Applications.Len() >= buildCapacity && !s.Applications.Has(app):
+		return command.Reject(command.Conflict, "the cluster has reached the limit of ", command.Itoa(buildCapacity), " applications", deleteBuildsAdvice)
+	case !hasQuotas && (s.BuildCode.Len() >= MaxBuilds || s.Applications.Len() >= MaxBuilds && !s.Applications.Has(app)):
 		return command.Reject(command.Conflict, "the cluster has reached the limit of ", command.Itoa(MaxBuilds), " builds", deleteBuildsAdvice)
 	}
 	if !s.Applications.Has(app) {
@@ -99,7 +102,7 @@ func addBuild(s *state.State, name string) *command.Rejection {
 	return build.ClaimQueues(s, name)
 }
 
-func storeBuildCode(s *state.State, name string, code state.BuildCode) *command.Rejection {
+func storeBuildCode(s *state.State, name string, code state.BuildCode, isNew bool) *command.Rejection {
 	f := store.Write(nil)
 	state.BuildCodeFields(&f, &name, &code)
 	size := len(f.Written())
@@ -110,6 +113,9 @@ func storeBuildCode(s *state.State, name string, code state.BuildCode) *command.
 	s.BuildCode.Put(name, code)
 	build.Update(s, name, func(b *state.Build) { b.Bytes = uint64(size) })
 	s.Out.BuildsChanged = true
+	if s.Since(applicationsHaveQuotas) {
+		return checkBuildQuota(s, name, isNew)
+	}
 	var total uint64
 	for _, b := range s.Builds.All() {
 		total += b.Bytes

@@ -7,6 +7,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/internal/build"
 	"github.com/pawlhq/pawl/fsm/internal/state"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // QueueFor selects the queue of a task. Of several domains, it uses the first that was recently polled, or else the last.
@@ -49,7 +50,24 @@ func QueueFor(s *state.State, e *state.Execution, t *state.Task, n *def.Node, tt
 	return intern(build.QueueName(buildName, "", command.Join(base, suffix)), buildName)
 }
 
-// InternQueue gives a queue its number, which it keeps.
+// QueuesAreCollected is the State version from which queues record their last use, and the unused queues of domains
+// are deleted.
+const QueuesAreCollected = command.Version19
+
+// usedResolution is the precision of Queue.Used. It limits the writes to a busy queue.
+const usedResolution types.Millis = 60_000
+
+// MarkQueueUsed postpones the collection of a queue, and returns the queue. Every queue that a task gets must pass
+// through it, unless another task of the same execution already has that queue.
+func MarkQueueUsed(s *state.State, q *state.Queue) *state.Queue {
+	if s.Now-q.Used >= usedResolution && s.Since(QueuesAreCollected) {
+		q = s.Queues.Mut(q)
+		q.Used = s.Now
+	}
+	return q
+}
+
+// InternQueue returns the queue with a name, and creates it if necessary. It marks the queue as used.
 func InternQueue(s *state.State, name command.Queue, limit string) *state.Queue {
 	if q, ok := s.FindQueue(name); ok {
 		switch {
@@ -61,7 +79,7 @@ func InternQueue(s *state.State, name command.Queue, limit string) *state.Queue 
 			q = mutQueue(s, q.ID)
 			q.Shared = true
 		}
-		return q
+		return MarkQueueUsed(s, q)
 	}
 	if s.QueueIDs == nil { // a fork of a view
 		s.QueueIDs = map[command.Queue]state.QueueID{}
@@ -71,7 +89,7 @@ func InternQueue(s *state.State, name command.Queue, limit string) *state.Queue 
 	}
 	s.NextQueue++
 	paused := s.DispatchPaused && !name.OnlyComputes()
-	q := s.Queues.Insert(&state.Queue{ID: s.NextQueue, Name: name, Limit: limit, Paused: paused, PausedWithAll: paused})
+	q := MarkQueueUsed(s, s.Queues.Insert(&state.Queue{ID: s.NextQueue, Name: name, Limit: limit, Paused: paused, PausedWithAll: paused}))
 	s.QueueIDs[name] = q.ID
 	if buildName := name.BuildPrefix(); s.BuildCode.Has(buildName) {
 		return build.AssignQueue(s, q, buildName)
@@ -179,7 +197,11 @@ func pauseWithBuilds(s *state.State, name command.Queue, paused bool) (command.R
 func setQueuePaused(s *state.State, name command.Queue, paused bool) (command.Result, *command.Rejection) {
 	q, ok := s.FindQueue(name)
 	if !ok {
-		return command.Result{}, command.Reject(command.NotFound, "queue ", command.Quote(string(name)), " not found")
+		hint := ""
+		if name.BuildPrefix() != "" && s.Since(QueuesAreCollected) {
+			hint = "; the queue of a domain is deleted after 7 days without a task or a worker, and `pawl queue list` shows the existing queues"
+		}
+		return command.Result{}, command.Reject(command.NotFound, "queue ", command.Quote(string(name)), " not found", hint)
 	}
 	if q.PausedWithAll { // from now on, only an operation on this queue changes it
 		mutQueue(s, q.ID).PausedWithAll = false

@@ -30,11 +30,12 @@ type Queue struct {
 	// PausedWithPlain means that the queue of a build is paused because its plain name is.
 	PausedWithPlain bool
 	Build           string       // the build whose workers poll it, or ""
-	Orphaned        types.Millis // the time since which it has had neither a registered build nor work, or 0
+	Orphaned        types.Millis // the time since which it has had neither a registered build nor work, or 0; unused from State version 19
 	// CallerPolls is like Polled for the lanes of callers. It is never changed in place.
 	CallerPolls []CallerPoll
 	// UnrestrictedAt is when a worker with functions last received a task that any worker may run.
 	UnrestrictedAt types.Millis
+	Used           types.Millis // roughly when it was last polled or given a task; see dispatch.MarkQueueUsed
 }
 
 // QueueID is the number of an interned queue name.
@@ -63,6 +64,7 @@ func (q *Queue) Fields(f *store.Codec) {
 	store.Signed(f, 152, &q.Orphaned)
 	store.List(f, 160, &q.CallerPolls, (*CallerPoll).fields)
 	store.Signed(f, 161, &q.UnrestrictedAt)
+	store.Signed(f, 320, &q.Used)
 }
 
 // detach gives a copy of a queue its own lanes.
@@ -73,6 +75,9 @@ func (q *Queue) PlainName() command.Queue { return q.Name[len(q.Build)+1:] }
 
 // HasTasks reports whether the queue has a ready, delayed or leased task.
 func (q *Queue) HasTasks() bool { return q.Ready > 0 || q.Delayed > 0 || q.Leased > 0 }
+
+// LastUsed returns the last time at which the queue is known to have been in use.
+func (q *Queue) LastUsed() types.Millis { return max(q.Used, q.Seen) }
 
 // FindQueue gives the number of a queue that is known.
 func (s *State) FindQueue(name command.Queue) (*Queue, bool) {

@@ -58,6 +58,11 @@ func (v View) HasTaskTypeDocument(step string) bool {
 	return build.HasTaskTypeDocument(StateOf(v), step)
 }
 
+// BuildUsage returns how much of its quota each application uses.
+//
+//go:noinline
+func (v View) BuildUsage() []deploy.BuildUsage { return deploy.Usage(StateOf(v)) }
+
 // BuildDeclarations returns the functions and steps of a build, ordered by name. They are read only.
 func (v View) BuildDeclarations(name string) (*command.RegisterBuild, bool) {
 	code, ok := StateOf(v).BuildCode.Get(name)

@@ -6,6 +6,8 @@ import (
 
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/internal/build"
+	"github.com/pawlhq/pawl/fsm/internal/deploy"
 	"github.com/pawlhq/pawl/fsm/internal/dispatch"
 	"github.com/pawlhq/pawl/fsm/internal/state"
 	"github.com/pawlhq/pawl/fsm/types"
@@ -58,6 +60,30 @@ func (v View) queue(q *state.Queue) QueueInfo {
 	_, oldest := dispatch.CountBegun(StateOf(v), q, &command.Offer{})
 	i.Oldest = StateOf(v).Now - oldest
 	return i
+}
+
+// QueueLoad is a queue with the facts that decide whether it gets its own metrics.
+type QueueLoad struct {
+	QueueInfo
+	Runnable int // see Demand
+	LastUsed types.Millis
+	// Permanent is true for a plain queue, and for the queue of a promoted build that has no domain.
+	Permanent bool
+	// Abandoned means that the queue belongs to a build of an abandoned application; see deploy.BuildUsage.
+	Abandoned bool
+}
+
+// QueueLoads returns all queues in the order of their creation.
+func (v View) QueueLoads() (list []QueueLoad) {
+	s, abandoned := StateOf(v), map[string]bool{}
+	for _, u := range deploy.Usage(s) {
+		abandoned[u.Application] = u.Abandoned
+	}
+	for _, q := range s.Queues.All() {
+		list = append(list, QueueLoad{QueueInfo: v.queue(q), Runnable: v.demand(q).Runnable, LastUsed: q.LastUsed(),
+			Permanent: deploy.IsPermanentQueue(s, q), Abandoned: abandoned[build.ApplicationOf(q.Build)] && !q.HasTasks()})
+	}
+	return list
 }
 
 // Behind gives the queue of a task and the number of tasks that are ready in it, 0 without one.

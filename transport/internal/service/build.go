@@ -270,16 +270,20 @@ func (b *builds) replay(ctx context.Context, start *fsm.StartReplay, digest stri
 	return nil
 }
 
-// BuildMetrics omits drained builds, so that the number of series does not grow with each deployment.
+// BuildMetrics omits drained builds and abandoned applications, so that the number of series does not grow with each
+// deployment.
 func BuildMetrics(n *node.Node) (all []meter.Sample) {
 	v, _ := n.Gate.Stale()
-	active := slices.DeleteFunc(v.Builds(""), func(b fsm.BuildInfo) bool { return b.Drained })
-	if len(active) == 0 {
+	usage := n.Present(v).BuildUsage()
+	if len(usage) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), workerLookupTime)
 	defer cancel()
 	workers := findQueueWorkers(ctx, n)
+	abandoned := abandonedApplications(usage, workers)
+	all = buildUsageMetrics(usage, abandoned)
+	active := slices.DeleteFunc(v.Builds(""), func(b fsm.BuildInfo) bool { return b.Drained || abandoned[b.Application] })
 	for i := range active {
 		b := wireBuild(v, &active[i], workers)
 		all = append(all,

@@ -25,6 +25,7 @@ func RESTDeps(n *node.Node) conductor.Deps {
 		Changes: r, Views: r, Waits: r, Polls: r, Trials: r, Gate: restGate{n.Gate}, Describe: restFault,
 		Upcoming: n.Deps.Upcoming, Node: n.ClientAddr, PeerPolls: n.Deps.PeerPolls, ClusterID: n.ClusterID, Version: n.Deps.Version, Log: n.Deps.Log,
 		Calls: &n.Calls, Refusals: &n.Refusals, Local: func() fsm.View { v, _ := n.Gate.Stale(); return n.Present(v) },
+		ServedQueues: func(ctx context.Context) map[fsm.Queue]bool { return servedQueues(ctx, n) },
 	}
 }
 
