@@ -26,7 +26,9 @@ func buildWith(name, step string, triggers ...string) string {
 func TestWorkerRegistersOnlyItsOwnApplicationAndNames(t *testing.T) {
 	s := serveEnforced(t)
 	worker := s.account("shop", access.RoleWorker, "report.v*", "pay", "shop/*:*")
-	s.expect(t, worker, registerBuildCall, buildWith("hr/a", "pay"), 403, "hr/*:*")
+	s.expect(t, worker, registerBuildCall, buildWith("hr/a", "pay"), 403, "PAWL_BUILD=hr/a is probably wrong", "only the builds of shop", "hr/*:*")
+	s.expect(t, s.account("adopter", access.RoleWorker, "report.v*", "pay"), registerBuildCall, buildWith("shop/a", "pay"), 403, "If PAWL_BUILD=shop/a is correct", "shop/*:*")
+	s.expect(t, s.account("narrow", access.RoleWorker, "report.v*", "pay", "shop/*:pay"), registerBuildCall, buildWith("shop/a", "pay"), 403, "If PAWL_BUILD=shop/a is correct")
 	s.expect(t, worker, registerBuildCall, buildWith("shop/a", "salary"), 403, "salary")
 	s.expect(t, worker, registerBuildCall, `{"name":"hr/a"}`, 400)
 	s.expect(t, worker, registerBuildCall, buildWith("4f2a", "pay"), 400)

@@ -102,11 +102,28 @@ func (g *Gate) checkBuild(req *Request, rs *access.Rules, c *fsm.RegisterBuild) 
 			if !wire.IsDenied(err) {
 				return err
 			}
-			pattern := fsm.ApplicationOf(c.Build) + "/*:*"
-			return fmt.Errorf("%w. The workers of a build also need the pattern %q%s", err, pattern, grantAdvice(rs, req.caller, pattern))
+			return fmt.Errorf("%w. %s", err, buildRefusalAdvice(rs, req.caller, c.Build))
 		}
 	}
 	return nil
+}
+
+// buildRefusalAdvice explains a refusal of a build. If the caller's patterns cover only the builds of other
+// applications, a wrong PAWL_BUILD is more likely than a missing pattern.
+func buildRefusalAdvice(rs *access.Rules, caller *access.Caller, build string) string {
+	app, granted := fsm.ApplicationOf(build), []string{}
+	for _, pattern := range rs.Patterns(caller, access.TaskWork) {
+		if name, _, ok := strings.Cut(fsm.Queue(pattern).BuildPrefix(), "/"); ok && !slices.Contains(granted, name) {
+			granted = append(granted, name)
+		}
+	}
+	pattern := app + "/*:*"
+	remedy := fmt.Sprintf("the pattern %q%s", pattern, grantAdvice(rs, caller, pattern))
+	if len(granted) == 0 || access.MatchAny(granted, app) {
+		return fmt.Sprintf("If PAWL_BUILD=%s is correct, the worker also needs %s", build, remedy)
+	}
+	return fmt.Sprintf("PAWL_BUILD=%s is probably wrong: it names the application %s, but this caller may run only the builds of %s. If the worker does belong to %[2]s, it needs %[4]s",
+		build, app, strings.Join(granted, ", "), remedy)
 }
 
 // grantAdvice suggests a command that adds a pattern to the caller's worker binding, or returns "" if there is none.
