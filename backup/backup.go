@@ -34,6 +34,7 @@ type Backup struct {
 	history        *history.Store // nil if only State is wanted
 	minIncarnation uint8          // of a cluster that is restored from it
 	encryption     string         // the label of the file that SaveVerified has written
+	results        []fsm.Result   // of the entry at Index, if it was replayed
 }
 
 // returnsPerEntry bounds the leases that one entry returns.
@@ -118,7 +119,7 @@ func (b *Backup) apply(entries []cluster.LogEntry, t store.Target) (err error) {
 			return err
 		}
 		b.spill.Applied(b.state, len(l.Data)+applied.Produced)
-		b.Index, b.Made = index, toTime(e.Time)
+		b.Index, b.Made, b.results = index, toTime(e.Time), applied.Results
 	}
 	return nil
 }

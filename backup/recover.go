@@ -25,6 +25,8 @@ type Recovered struct {
 	Node       fsm.NodeID
 	Members    int
 	Last, Term uint64 // index and term of the node's last entry
+	// Omitted lists the promotions after the requested index. They are unconfirmed.
+	Omitted []Promotion
 }
 
 // Recover loads the data directory of a stopped node without changing it. It applies the log up to and
@@ -51,6 +53,7 @@ func Recover(dir, version string, index uint64, keys *keyring.Source, log *slog.
 		err = node.Replay(func(e cluster.LogEntry) error {
 			r.Last, r.Term = e.Index, e.Term
 			if index != 0 && e.Index > index {
+				r.Omitted, _ = appendPromotions(r.Omitted, r.Cluster, e) // An unreadable entry may be the reason for the index.
 				return nil
 			}
 			return r.apply([]cluster.LogEntry{e}, store.Target{})

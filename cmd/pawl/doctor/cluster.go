@@ -225,7 +225,7 @@ func (r *Report) waiting(ctx context.Context, n *node, blocked map[string]bool) 
 		r.addUnchecked(n, "queues", err, "pawl queue list")
 		return
 	}
-	const review = "; after a restore, first review the work that it repeats: docs/backups.md#after-a-restore"
+	const review = "; after a restore, first review promotions and repeated work: docs/backups.md#after-a-restore"
 	if all.AllPaused {
 		r.add(Warning, "", "a pause of all queues is in effect", "pawl queue resume '*'"+review)
 	}

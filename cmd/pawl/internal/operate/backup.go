@@ -208,6 +208,8 @@ type backupSummary struct {
 	Running        int          `json:"running"`
 	Ended          int          `json:"ended"`
 	MissingHistory []entryRange `json:"missingHistory,omitempty"`
+	// Promotions is set by a restore and by a recovery.
+	Promotions *backup.PromotionReport `json:"promotions,omitempty"`
 }
 
 // entryRange is a range of log entries that includes both ends.

@@ -26,6 +26,7 @@ type restoreFlags struct {
 	time            string
 	target          store.Target
 	keys            backup.Keys
+	source          store.Store // nil for a file
 }
 
 func newBackupRestore(g *cli.Globals) *cobra.Command {
@@ -41,6 +42,11 @@ again, and workers of the old cluster are refused.
 A store can be restored to any index or time that "pawl backup list" shows. The
 default is the newest entry. A backup with an incomplete history is refused
 without --allow-incomplete-history.
+
+A restore undoes all later promotions of builds. The command lists those that the
+store has after the restore point, and names the time after which it cannot know.
+Review them before you resume dispatch, because work that runs again on another
+build can get new idempotency keys.
 
 An encrypted backup needs its cluster key (--keys) or the private key of a backup
 recipient (--identity). With --keys, the restored data directory is encrypted.
@@ -74,15 +80,39 @@ func (r *restoreFlags) run(cmd *cobra.Command, g *cli.Globals, name string) erro
 		}
 	}
 	problems := problemLog{cmd: cmd}
-	b, err := r.load(cmd, g, name, problems.report)
+	summary, err := r.restore(cmd, g, name, problems.report)
 	if err != nil {
 		return err
 	}
-	defer b.Close()
-	summary := summarize(name, b) // restoring changes the digest
-	if err := r.checkHistory(cmd, g, b, summary); err != nil {
+	r.reportPromotions(cmd, summary)
+	if cli.IsDryRun(cmd) {
+		var effects []string
+		for _, dir := range r.data {
+			effects = append(effects, fmt.Sprintf("put the backup of cluster %s at index %d into %s", summary.Cluster, summary.Index, dir))
+		}
+		for _, p := range summary.Promotions.Undone {
+			effects = append(effects, "undo "+describePromotion(p, summary.Cluster))
+		}
+		return cli.PrintDryRun(g, cmd, effects...)
+	}
+	if err := summary.print(cmd, g); err != nil || !r.check {
 		return err
 	}
+	return problems.err(name)
+}
+
+// restore loads a backup, and writes the data directories unless this is a dry run. It releases the backup's memory.
+func (r *restoreFlags) restore(cmd *cobra.Command, g *cli.Globals, name string, report func(error)) (summary backupSummary, err error) {
+	b, err := r.load(cmd, g, name, report)
+	if err != nil {
+		return summary, err
+	}
+	defer b.Close()
+	summary = summarize(name, b) // restoring changes the digest
+	if err := r.checkHistory(cmd, g, b, summary); err != nil {
+		return summary, err
+	}
+	summary.Promotions = b.Promotions()
 	b.RevokeTokens, b.Paused = r.revokeTokens, r.paused
 	if n := b.AccountTokens(); n > 0 && !r.revokeTokens && !r.check {
 		fmt.Fprintf(cmd.ErrOrStderr(), "pawl: warning: the backup has %s, and any that were revoked later are valid again; "+
@@ -90,33 +120,42 @@ func (r *restoreFlags) run(cmd *cobra.Command, g *cli.Globals, name string) erro
 	}
 	warnAboutSecretKeys(cmd, b, r.keys.Cluster.Ring())
 	if cli.IsDryRun(cmd) {
-		var effects []string
-		for _, dir := range r.data {
-			effects = append(effects, fmt.Sprintf("put the backup of cluster %s at index %d into %s", b.Cluster, b.Index, dir))
-		}
-		return cli.PrintDryRun(g, cmd, effects...)
+		return summary, nil
 	}
+	dirs, keys := r.data, r.keys.Cluster
 	if r.check {
 		dir, err := os.MkdirTemp("", "pawl-restore-")
 		if err != nil {
-			return err
+			return summary, err
 		}
 		defer os.RemoveAll(dir)
-		r.data = []string{dir}
-		r.keys.Cluster = keyring.NewSource(keyring.Generate()) // no plaintext reaches the temporary directory
+		dirs, keys = []string{dir}, keyring.NewSource(keyring.Generate()) // no plaintext reaches the temporary directory
 	}
-	if b.Encrypted && r.keys.Cluster == nil {
+	if b.Encrypted && keys == nil {
 		fmt.Fprintln(cmd.ErrOrStderr(), "pawl: warning: without --keys the restored data directory is not encrypted, and secrets stay unreadable without the old cluster key")
 	}
-	for _, dir := range r.data {
-		if err := b.Restore(dir, r.keys.Cluster); err != nil {
-			return err
+	for _, dir := range dirs {
+		if err := b.Restore(dir, keys); err != nil {
+			return summary, err
 		}
 	}
-	if err := summary.print(cmd, g); err != nil || !r.check {
-		return err
+	return summary, nil
+}
+
+// reportPromotions completes and prints summary.Promotions. It never fails a restore. A check starts no cluster, so it
+// prints only the promotions that it has found.
+func (r *restoreFlags) reportPromotions(cmd *cobra.Command, summary backupSummary) {
+	w, report := cmd.ErrOrStderr(), summary.Promotions
+	if r.source != nil {
+		if err := report.Search(cmd.Context(), r.source, r.keys, summary.Info); err != nil {
+			fmt.Fprintf(w, "pawl: warning: cannot search the store for later promotions: %v\n", err)
+		}
 	}
-	return problems.err(name)
+	if r.check {
+		warnAboutUndone(w, "restore", report.Undone, summary.Cluster)
+	} else {
+		warnAboutPromotions(w, report, summary.Cluster, r.paused)
+	}
 }
 
 // warnAboutSecretKeys names the keys that encrypt secrets of a backup and are not in the ring, which may be nil.
@@ -172,9 +211,8 @@ func (r *restoreFlags) load(cmd *cobra.Command, g *cli.Globals, name string, rep
 		}
 		return readBackup(cmd, name, r.keys)
 	}
-	src, err := openStore(g, name)
-	if err != nil {
+	if r.source, err = openStore(g, name); err != nil {
 		return nil, err
 	}
-	return backup.Load(cmd.Context(), src, r.keys, r.target, report)
+	return backup.Load(cmd.Context(), r.source, r.keys, r.target, report)
 }

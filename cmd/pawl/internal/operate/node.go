@@ -116,7 +116,14 @@ An encrypted data directory needs --keys. FILE is then encrypted as well.`,
 			if !g.JSON() {
 				fmt.Fprintf(cmd.OutOrStdout(), "node %s, one of %d members: the last log entry has index %d and term %d\n", x.Node, x.Members, x.Last, x.Term)
 			}
-			if err := summarize(name, x.Backup).print(cmd, g); err != nil || x.Incomplete() == nil {
+			summary := summarize(name, x.Backup)
+			if len(x.Omitted) > 0 {
+				summary.Promotions = x.Promotions()
+				summary.Promotions.Undone = x.Omitted
+				warnAboutUndone(cmd.ErrOrStderr(), "recovery", x.Omitted, x.Cluster)
+				fmt.Fprintln(cmd.ErrOrStderr(), "pawl: warning: "+promotionAdvice)
+			}
+			if err := summary.print(cmd, g); err != nil || x.Incomplete() == nil {
 				return err
 			}
 			return fmt.Errorf("%s: %w; try another node, or restore with --allow-incomplete-history", name, x.Incomplete())
