@@ -202,7 +202,7 @@ func TestLeaseReachesTheNodeOfItsWorkerWhole(t *testing.T) {
 	if got := readWithRules(r); r.Err != nil || len(r.Rest) != 0 || !cmp.Equal(got, l) {
 		t.Errorf("%s (%v)", cmp.Diff(l, got), r.Err)
 	}
-	l.Checkpoint, l.RequestContext, l.EntityState, l.Inline, l.Rules = nil, "", nil, false, 0
+	l.Checkpoint, l.RequestContext, l.EntityState, l.Inline, l.Rules, l.FieldOrigins = nil, "", nil, false, 0, ""
 	w = &wire.Writer{}
 	writeIdentified(w, &l)
 	r = &wire.Reader{Rest: w.Buf}

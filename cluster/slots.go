@@ -379,14 +379,16 @@ func readWithInline(r *wire.Reader) fsm.Leased {
 	return l
 }
 
-// writeWithRules adds the field of State version 19 to writeWithInline.
+// writeWithRules adds the fields of State version 19 to writeWithInline.
 func writeWithRules(w *wire.Writer, l *fsm.Leased) {
 	writeWithInline(w, l)
 	w.Byte(byte(l.Rules))
+	w.Text(l.FieldOrigins)
 }
 
 func readWithRules(r *wire.Reader) fsm.Leased {
 	l := readWithInline(r)
 	l.Rules = fsm.FunctionRules(r.Byte())
+	l.FieldOrigins = r.Text()
 	return l
 }

@@ -589,6 +589,9 @@ const Faulted = command.Faulted
 // Feature is [command.Feature].
 type Feature = command.Feature
 
+// FieldsAreDeclared is [command.FieldsAreDeclared].
+const FieldsAreDeclared = command.FieldsAreDeclared
+
 // FieldsToMask is [command.FieldsToMask].
 func FieldsToMask(b command.Body) (command.MaskedFields, bool) { return command.FieldsToMask(b) }
 
@@ -786,6 +789,9 @@ const MaxEntityState = command.MaxEntityState
 
 // MaxExtensions is [command.MaxExtensions].
 const MaxExtensions = command.MaxExtensions
+
+// MaxFieldDeclaration is [command.MaxFieldDeclaration].
+const MaxFieldDeclaration = command.MaxFieldDeclaration
 
 // MaxGap is [command.MaxGap].
 const MaxGap = command.MaxGap

@@ -150,7 +150,7 @@ func (w *Worker) checkReplay(h *handler, past history) Finding {
 	defer c.unload()
 	m := c.machine
 	m.Run()
-	if h.function.entity != "" && past.entityState == "" {
+	if h.function.entity != "" && past.entityState == "" && !c.inputMismatch {
 		// The call is delayed or queued and has no state, so the run has only decoded its input.
 		fail := m.Ending().GetFail()
 		if fail != nil && strings.Contains(past.input, `"***"`) {
@@ -189,7 +189,7 @@ func (c *Client) history(ctx context.Context, id string) (history, error) {
 		}
 		if from == 0 {
 			h.known, h.rules = page.Journal.GetEntries(), page.Journal.GetRules()
-			h.codeOrder = page.Journal.GetCodeOrder()
+			h.codeOrder, h.fieldOrigins = page.Journal.GetCodeOrder(), page.Journal.GetFieldOrigins()
 		}
 		h.add(page.Journal.GetCalls())
 		if from = page.Journal.GetNext(); from == 0 {

@@ -32,11 +32,13 @@ type Context struct {
 
 	entity    *entityRun // nil unless the function is a method
 	continues bool       // a branch has returned the result of ContinueWith
+	origins   fieldOrigins
 
-	closures     atomic.Int32     // the number of running closures that the driver has lent
-	readOnly     bool             // the run only provides a closure
-	exactState   bool             // a warning about the state of an entity is a mismatch
-	decodeErrors map[string]error // see noteDecodeError
+	closures      atomic.Int32     // the number of running closures that the driver has lent
+	readOnly      bool             // the run only provides a closure
+	exactState    bool             // a warning about the input or the state of an entity is a mismatch
+	inputMismatch bool             // checkInputFields has stalled the run
+	decodeErrors  map[string]error // see noteDecodeError
 
 	seed  []byte // of UUIDs and random numbers; empty if the server has sent none
 	since map[string]bool
@@ -55,6 +57,7 @@ type history struct {
 	codeOrder        bool                // see Journal.CodeOrder
 	requestContext   map[string]string
 	entityState      string // empty unless the execution is a method that has the entity's lock
+	fieldOrigins     string // see LeasedTask.FieldOrigins
 }
 
 // add appends a page of records. It stores the entity's state separately, because no call matches that record.
@@ -72,6 +75,7 @@ func (h *history) add(calls []*apiv1.RecordedCall) {
 func (f *functionCode) load(h history, config replay.Config, log *slog.Logger) *Context {
 	c := &Context{code: f, execution: h.execution, log: log, unloaded: make(chan struct{}), now: time.Now, requestContext: h.requestContext}
 	input, fresh := h.input, len(h.calls) == 0
+	c.origins = parseFieldOrigins(h.fieldOrigins)
 	if f.entity != "" {
 		c.entity = &entityRun{stored: h.entityState, fresh: fresh}
 	}

@@ -82,6 +82,7 @@ func (f *functionCode) configure(in reflect.Type, opts []FunctionOption) error {
 	for _, opt := range opts {
 		opt(f)
 	}
+	f.inputFields = declareFields(in)
 	switch {
 	case f.err != nil:
 		return f.err

@@ -58,7 +58,8 @@ func NewEntity[S any](name string, opts ...EntityOption[S]) *Entity[S] {
 	if err != nil {
 		panic(fmt.Sprintf("pawl: %s: entity %q: %v", declarationLocation(), name, err))
 	}
-	return &Entity[S]{name: name, format: stateFormat{goType: reflect.TypeFor[S](), defaults: defaults, methods: new(sync.Map), warning: new(sync.Once)}}
+	t := reflect.TypeFor[S]()
+	return &Entity[S]{name: name, format: stateFormat{goType: t, fields: declareFields(t), defaults: defaults, methods: new(sync.Map), warning: new(sync.Once)}}
 }
 
 // Name returns the name of the entity type.
@@ -227,7 +228,9 @@ func decodeMethodInput[In any](c *Context, input string, in *In) error {
 		run.key = string(key) // The server also accepts an integer.
 	}
 	delete(members, entityKeyField)
-	err := validate(func(text string, _ *In) error { return decodeInput(text, c.rules, in) }, members.String())
+	input = members.String()
+	err := validate(func(text string, _ *In) error { return decodeInput(text, c.rules, in) }, input)
+	c.checkInputFields(input, reflect.TypeFor[In](), err)
 	switch {
 	case err == nil:
 		return nil

@@ -38,9 +38,17 @@ func (n fieldNames) String() string {
 
 // checkRenamedFields reports a field that may have been renamed without a migration.
 func (c *Context) checkRenamedFields() {
-	if e := c.entity; e.stored != e.before && e.stored != "{}" {
-		if names := c.code.state.compareFields(e.stored); names.suggestRename() {
-			c.reportFieldLoss(names.String())
+	e, format := c.entity, c.code.state
+	if e.stored == e.before || e.stored == "{}" {
+		return
+	}
+	names := format.compareFields(e.stored)
+	if names.suggestRename() {
+		c.reportFieldLoss(names.String())
+	} else if len(names.missing) > 0 && len(c.origins.State) > 0 && format.fields.text != "" {
+		// A field with omitempty may be absent because it is empty. Only the earlier declarations can prove a rename.
+		if changes := format.fields.compare(parseExact(e.stored), c.origins.State); len(changes.unknown) > 0 {
+			c.reportFieldLoss(changes.String())
 		}
 	}
 }

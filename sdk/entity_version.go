@@ -20,6 +20,7 @@ var errNewerState = errors.New("deploy the newer code")
 // stateFormat describes how the code of an entity reads and writes its stored states.
 type stateFormat struct {
 	goType   reflect.Type
+	fields   declaredFields
 	defaults jsonObject // the fields of the initial state that differ from the zero value
 	version  int        // 0 unless the entity has a migration
 	migrate  func(state map[string]any, version int) (map[string]any, error)

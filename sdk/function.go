@@ -36,6 +36,7 @@ type functionCode struct {
 	messageOrder string
 	settings     *apiv1.FunctionSettings // nil for a classic function
 	err          error                   // of the first invalid option
+	inputFields  declaredFields
 	// checkInput returns an error if an input does not fit. It is nil for the mock of a remote function.
 	checkInput func(input string) error
 	// run decodes the input, runs the body and encodes its result.
@@ -84,7 +85,8 @@ func NewFunction[In, Out any](name string, f func(*Context, In) (Out, error), op
 func functionBody[In, Out any](f func(*Context, In) (Out, error)) func(*Context, string) (string, error) {
 	return func(c *Context, input string) (string, error) {
 		var in In
-		if err := decodeInput(input, c.rules, &in); err != nil {
+		err := decodeInput(input, c.rules, &in)
+		if c.checkInputFields(input, reflect.TypeFor[In](), err); err != nil {
 			c.noteDecodeError("", err)
 			return "", &payloadError{err: fmt.Errorf("input: %w", err), input: true}
 		}

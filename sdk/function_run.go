@@ -449,6 +449,7 @@ func (r *functionRun) load() {
 		}
 	}
 	r.history.execution, r.history.input, r.history.requestContext = t.ExecutionId, t.Input, t.Context
+	r.history.fieldOrigins = t.FieldOrigins
 	r.context = w.mocked(r.job.handler).function.load(r.history, config, w.client.log)
 	r.context.trace, r.context.seed, r.context.now = newBodyTrace(traceOf(t)), t.ValueSeed, r.lane.now
 	r.history.calls = nil

@@ -140,6 +140,7 @@ func (l *lane) replayClosure(ctx context.Context, j *job, page *apiv1.Journal) (
 // readHistory returns the history of a function, given the first page that the lease of j has read.
 func (l *lane) readHistory(ctx context.Context, j *job, page *apiv1.Journal) (past history, err error) {
 	past = history{execution: j.task.ExecutionId, input: page.GetCaller().GetInput(), known: page.Entries, rules: page.Rules, requestContext: j.task.Context}
+	past.fieldOrigins = page.FieldOrigins
 	for past.add(page.Calls); page.GetNext() != 0; past.add(page.GetCalls()) {
 		if page, err = l.readCalls(ctx, j, &apiv1.ReadReport{From: page.Next}); err != nil {
 			return past, err

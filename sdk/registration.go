@@ -239,8 +239,12 @@ func (c *Client) register(ctx context.Context, f *functionCode, protocol uint32,
 }
 
 func (f *functionCode) registerRequest(protocol uint32, triggers *apiv1.TriggerList) *apiv1.RegisterFunctionRequest {
-	return &apiv1.RegisterFunctionRequest{
+	req := &apiv1.RegisterFunctionRequest{
 		Name: f.name, Version: int32(f.version), Protocol: protocol, Triggers: triggers, Requests: declared.requestsOf(f.name), Entity: f.entity,
-		Tool: f.tool, Strict: f.strict, ForwardOnly: f.forwardOnly(), Settings: f.settings,
+		Tool: f.tool, Strict: f.strict, ForwardOnly: f.forwardOnly(), Settings: f.settings, InputFields: f.inputFields.text,
 	}
+	if f.state != nil {
+		req.StateFields, req.StateVersion = f.state.fields.text, uint32(max(f.state.version, 1))
+	}
+	return req
 }

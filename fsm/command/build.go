@@ -30,6 +30,9 @@ func (c *RegisterBuild) feature() *Feature {
 	if slices.ContainsFunc(c.Functions, func(x BuildFunction) bool { return x.ForwardOnly }) {
 		return FeatureForwardOnly
 	}
+	if slices.ContainsFunc(c.Functions, func(x BuildFunction) bool { return x.declaresFields() }) {
+		return featureDeclaredFields
+	}
 	return FeatureBuilds
 }
 
@@ -86,17 +89,20 @@ func (x *BuildFunction) Canonical() BuildFunction {
 	return c
 }
 
-// Encoded returns the encoding of the function with its triggers.
+// Encoded returns the encoding of the function with its triggers. It omits the field declarations and the state version,
+// because a build that was registered before FieldsAreDeclared sends them when it reconnects.
 func (x *BuildFunction) Encoded() []byte {
-	f := store.Write(nil)
-	x.DeclaredFields(&f)
+	f, options := store.Write(nil), *x
+	options.InputFields, options.StateFields, options.StateVersion = "", "", 0
+	options.DeclaredFields(&f)
 	return f.Written()
 }
 
 // DeclaredFields encodes or decodes the function with its triggers.
 func (x *BuildFunction) DeclaredFields(f *store.Codec) {
-	x.fields(f)
+	x.optionFields(f)
 	store.List(f, 250, &x.Triggers, (*Trigger).fields)
+	x.dataFields(f)
 }
 
 // PromoteBuild sets the share of an application's new executions that a build receives. The caller checks that the

@@ -52,3 +52,42 @@ func (c *EntityTarget) fields(f *store.Codec) {
 func (c *EntityTarget) validate() *Rejection {
 	return FirstRejection(CheckName("type", c.Type, true), CheckName("key", c.Key, true))
 }
+
+// StateHistory describes the code and the stored states of an entity type. Its lists are never changed in place.
+type StateHistory struct {
+	Fields       []string       // the recent values of RegisterFunction.StateFields, starting with the deployed one
+	PlainVersion uint32         // the state version of the workers without a build, or 0 if it is unknown
+	Counts       []VersionCount // of the states above version 1, ordered by version
+	Application  string         // of the build that has most recently committed such a state
+}
+
+// FieldsFrom encodes or decodes the history with four consecutive tags.
+func (h *StateHistory) FieldsFrom(f *store.Codec, tag int) {
+	store.Each(f, tag, &h.Fields, store.Str)
+	store.Num(f, tag+1, &h.PlainVersion)
+	store.List(f, tag+2, &h.Counts, (*VersionCount).fields)
+	store.Str(f, tag+3, &h.Application)
+}
+
+// VersionCount is the number of stored states that have a state version.
+type VersionCount struct {
+	Version uint32
+	Count   int64
+}
+
+func (c *VersionCount) fields(f *store.Codec) {
+	store.Num(f, 1, &c.Version)
+	store.Signed(f, 2, &c.Count)
+}
+
+// TypeVersion is the state version that a build has for an entity type.
+type TypeVersion struct {
+	Type    string
+	Version uint32
+}
+
+// Fields encodes or decodes the pair.
+func (v *TypeVersion) Fields(f *store.Codec) {
+	store.Str(f, 1, &v.Type)
+	store.Num(f, 2, &v.Version)
+}

@@ -23,7 +23,20 @@ type RegisterFunction struct {
 	ForwardOnly bool
 	// Settings requires ForwardOnly. If it is nil, a forward-only function keeps its settings.
 	Settings *FunctionSettings
+	// InputFields and StateFields are JSON texts that describe the fields which the code declares. They are empty if
+	// the fields are unknown. StateVersion is that of a method's entity, or 0 if it is unknown.
+	InputFields, StateFields string
+	StateVersion             uint32
 }
+
+// MaxFieldDeclaration limits InputFields and StateFields, because leases contain them.
+const MaxFieldDeclaration = 4 << 10
+
+func (c *RegisterFunction) declaresFields() bool {
+	return c.InputFields != "" || c.StateFields != "" || c.StateVersion != 0
+}
+
+var featureDeclaredFields = &Feature{FieldsAreDeclared, "field declarations are unavailable until all nodes are upgraded"}
 
 // DeclaresTools reports whether the function or one of its requests has a tool declaration, even a disabled one.
 func (c *RegisterFunction) DeclaresTools() bool {
@@ -33,6 +46,9 @@ func (c *RegisterFunction) DeclaresTools() bool {
 func (c *RegisterFunction) feature() *Feature {
 	if c.ForwardOnly {
 		return FeatureForwardOnly
+	}
+	if c.declaresFields() {
+		return featureDeclaredFields
 	}
 	if c.Domain != "" {
 		return featureDomainDeclarations
@@ -50,6 +66,17 @@ func (c *RegisterFunction) feature() *Feature {
 }
 
 func (c *RegisterFunction) fields(f *store.Codec) {
+	c.optionFields(f)
+	c.dataFields(f)
+}
+
+func (c *RegisterFunction) dataFields(f *store.Codec) {
+	store.Str(f, 300, &c.InputFields)
+	store.Str(f, 301, &c.StateFields)
+	store.Num(f, 302, &c.StateVersion)
+}
+
+func (c *RegisterFunction) optionFields(f *store.Codec) {
 	store.Str(f, 1, &c.Name)
 	store.Signed(f, 2, &c.Version)
 	store.Num(f, 3, &c.Protocol)
@@ -68,6 +95,10 @@ func (c *RegisterFunction) validate() *Rejection {
 		return BadField("version", "must be 1 or above")
 	case c.ForwardOnly && !c.Strict:
 		return BadField("forward_only", "requires strict")
+	case max(len(c.InputFields), len(c.StateFields)) > MaxFieldDeclaration:
+		return BadField("input_fields", "a field declaration may have at most ", Itoa(MaxFieldDeclaration), " bytes")
+	case c.Entity == "" && (c.StateFields != "" || c.StateVersion != 0):
+		return BadField("state_fields", "is allowed only for a method of an entity")
 	case len(c.Name) > maxFunctionName:
 		return BadField("name", "has ", Itoa(int64(len(c.Name))), " bytes; at most ", Itoa(int64(maxFunctionName)), " are allowed")
 	}

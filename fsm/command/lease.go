@@ -70,11 +70,14 @@ type Leased struct {
 	EntityState []byte
 	// Inline is set for an inline step.
 	Inline bool
+	// FieldOrigins is a JSON object with the field declarations for which a function's input and its entity's state may
+	// have been written. It is empty if no declaration has changed.
+	FieldOrigins string
 }
 
 // PayloadBytes returns the total size of the lease's payloads.
 func (l *Leased) PayloadBytes() int {
-	return len(l.Input) + len(l.Checkpoint) + len(l.RequestContext) + len(l.EntityState)
+	return len(l.Input) + len(l.Checkpoint) + len(l.RequestContext) + len(l.EntityState) + len(l.FieldOrigins)
 }
 
 // NeedsSettings reports whether View.Complete may have something to fill in.

@@ -163,6 +163,10 @@ const RerunResults = Version17
 // Tools is the State version from which definitions can be MCP tools.
 const Tools = Version17
 
+// FieldsAreDeclared is the State version from which workers declare the fields of inputs and entity states, and the
+// state versions of entities affect the selection of builds.
+const FieldsAreDeclared = Version19
+
 // Builds is the State version from which executions can be pinned to builds.
 const Builds = Version18
 

@@ -25,7 +25,7 @@ func DoCommand(s *state.State, b command.Body) (command.Result, *command.Rejecti
 	case *command.CompleteTask:
 		return flow.CompleteTask(s, c)
 	case *command.FailTask:
-		return flow.FailTask(s, c)
+		return deploy.FailTask(s, c)
 	case *command.ProgressTask:
 		return flow.ProgressTask(s, c)
 	case *command.UpdateTask:

@@ -105,6 +105,7 @@ func Select(s *state.State, e *state.Execution, pin state.BuildPin) (build strin
 	}
 	switch o, owned := s.Owners.Get(x.name); {
 	case pin.Explicit && x.try(pin.Own):
+		return x.build, x.version
 	case alwaysHasDomain(s, e):
 		x.tryPlain()
 	case x.p.Entity == "" && x.try(inheritedBuild(s, e)):
@@ -119,6 +120,7 @@ func Select(s *state.State, e *state.Execution, pin state.BuildPin) (build strin
 			x.build = command.Join(d.AddedBy, "/", PendingID)
 		}
 	}
+	x.followStateVersion()
 	return x.build, x.version
 }
 

@@ -27,6 +27,7 @@ type BuildInfo struct {
 	// Unassigned is set for the current build. It counts the application's executions that no promoted build can run.
 	Unassigned int
 	Queues     []command.Queue
+	Migrated   []string // see MigratedEntities
 	Waker      command.BuildWaker
 	// Recent counts the executions that began at or after RecentSince, which is the start of the most recent canary.
 	Total, Recent state.BuildOutcomes
@@ -54,7 +55,8 @@ func DescribeWithQueues(s *state.State, name string, queues []*state.Queue) Buil
 		i.Queues, i.Polled, i.Served = append(i.Queues, q.Name), max(i.Polled, q.Seen), i.Served || q.Leased > 0 || s.RecentlyPolled(q)
 	}
 	uncounted := command.IsNoBuild(name) && s.SweepsBuilds()
-	i.Drained = !IsPromoted(s, name) && !uncounted && i.Executions+i.Ready+i.Delayed+i.Leased == 0
+	i.Migrated = MigratedEntities(s, name)
+	i.Drained = !IsPromoted(s, name) && !uncounted && i.Executions+i.Ready+i.Delayed+i.Leased+len(i.Migrated) == 0
 	switch {
 	case name == a.Current:
 		i.State, i.Percent, i.Unassigned = BuildCurrent, command.FullShare-int(a.Percent), CountExecutions(s, command.Join(i.Application, "/", PendingID))

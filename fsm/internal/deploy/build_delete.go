@@ -30,6 +30,9 @@ func DeleteBuild(s *state.State, c *command.DeleteBuild) (command.Result, *comma
 	case build.IsPromoted(s, c.Build):
 		return command.Result{}, command.Reject(command.Conflict, "build ", command.Quote(c.Build), " receives new work; first run `pawl build promote` for another build, or for ",
 			build.NoBuildOf(b.Application), " to return to workers without a build")
+	case len(b.Migrated) > 0:
+		return command.Result{}, command.Reject(command.Conflict, "build ", command.Quote(c.Build), " still runs ", b.Migrated[0],
+			"; first run `pawl build promote` for a build with that state version")
 	case !b.Drained:
 		return command.Result{}, command.Reject(command.Conflict, "build ", command.Quote(c.Build), " has ", state.Plural(b.Executions, "open execution", "open executions"), " and ",
 			state.Plural(b.Ready+b.Delayed+b.Leased, "open task", "open tasks"), "; run `pawl build wait ", c.Build, "` or `pawl build drain ", c.Build, "`")

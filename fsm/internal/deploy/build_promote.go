@@ -33,6 +33,7 @@ func PromoteBuild(s *state.State, c *command.PromoteBuild) (command.Result, *com
 	if len(c.Omitted) > 0 {
 		build.Update(s, build.NoBuildOf(app), func(b *state.Build) { b.Omitted = slices.Clone(c.Omitted) })
 	}
+	recordPromotedFields(s, c)
 	after := setShares(s, c, before)
 	s.Out.BuildsChanged = true
 	dispatch.BeginBuildSweep(s)

@@ -44,6 +44,9 @@ func RegisterBuild(s *state.State, c *command.RegisterBuild) (command.Result, *c
 		return command.Result{}, rej
 	}
 	build.Touch(s, c.Build)
+	for i := range c.Functions {
+		build.RecordStateVersion(s, c.Build, &c.Functions[i].RegisterFunction)
+	}
 	return command.Result{Repeated: added == ""}, addDefinitions(s, c.Build, c.Functions)
 }
 

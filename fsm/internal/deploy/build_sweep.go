@@ -46,7 +46,10 @@ func sweepBuilds(s *state.State, w *state.OpenSweep) {
 // followPromotion repeats the selection for an open execution that no worker can have run yet.
 func followPromotion(s *state.State, id types.ExecID) {
 	e, _ := s.Executions.Get(id)
-	e = build.AdoptExecution(s, e)
+	if e = build.AdoptExecution(s, e); FollowsPromotions(s, e) {
+		moveMismatched(s, e)
+		return
+	}
 	p := s.PlanOf(e)
 	if _, pinnable := build.CodeNameOf(p); !pinnable || e.HasBegun() && !build.IsPending(e.Build()) || s.PendingCompensations(e) > 0 {
 		return

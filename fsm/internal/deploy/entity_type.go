@@ -70,7 +70,7 @@ func refreshEntityType(s *state.State, definition string) {
 	if !dispatch.IsMethodName(s, definition) && !slices.Contains(old.Methods, changed) {
 		return
 	}
-	x := state.EntityType{Retired: old.Retired}
+	x := state.EntityType{Retired: old.Retired, History: old.History}
 	for _, method := range trigger.SortedUnion(old.Methods, []string{changed}) {
 		for p := range s.FunctionVersions(command.Join(name, ".", method), 1) { // all versions have the same settings
 			x.Methods, x.Masked = append(x.Methods, method), append(x.Masked, p.Masked...)

@@ -22,6 +22,7 @@ func RegisterFunction(s *state.State, c *command.RegisterFunction) (command.Resu
 	c, _ = RestrictToDomain(s, c)
 	registerStrictness(s, c)
 	registerRules(s, c)
+	recordPlainFields(s, c)
 	if c.Domain == "" {
 		notePlainRegistration(s, c)
 	}

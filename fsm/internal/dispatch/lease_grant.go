@@ -40,6 +40,9 @@ func grant(s *state.State, e *state.Execution, t *state.Task, o command.Offer) {
 		Step: n.Type == def.StepType, Key: IdempotencyKey(s, t), Context: stream.LeaseContext(s, e, t),
 		ValueSeed: ValueSeed(s, e, t), Checkpoint: t.Progress().Checkpoint.Given(), RequestContext: e.RequestContext(),
 	})
+	if e.IsFunctionTask(t) {
+		s.Out.Grants[len(s.Out.Grants)-1].FieldOrigins = build.FieldOrigins(s, e)
+	}
 	if e.Method != nil && e.IsFunctionTask(t) {
 		clearUnservedStall(s, t)
 		completeMethodLease(s, e, &s.Out.Grants[len(s.Out.Grants)-1])

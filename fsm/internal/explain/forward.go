@@ -6,6 +6,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/internal/build"
+	"github.com/pawlhq/pawl/fsm/internal/deploy"
 	"github.com/pawlhq/pawl/fsm/internal/dispatch"
 	"github.com/pawlhq/pawl/fsm/internal/effects"
 	"github.com/pawlhq/pawl/fsm/internal/flow"
@@ -86,7 +87,9 @@ func (x *Explainer) remedyOf(e *state.Execution, t *state.Task) *Remedy {
 // retryAdvice explains a stall that a retry continues.
 func (x *Explainer) retryAdvice(e *state.Execution, t *state.Task, m *Remedy) (text string) {
 	id := e.ID.String()
-	if !build.UsesPlainQueues(e.Build()) {
+	if deploy.FollowsPromotions(x.S, e) {
+		text = promotionAdvice(e)
+	} else if !build.UsesPlainQueues(e.Build()) {
 		text = command.Join("The execution is pinned to build ", command.Quote(e.Build()), ", so fixed code needs `pawl execution upgrade ", id, " --build ", x.newerBuild(e), "`. ")
 	}
 	if t.IsParkedCall() {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/internal/build"
+	"github.com/pawlhq/pawl/fsm/internal/deploy"
 	"github.com/pawlhq/pawl/fsm/internal/function"
 	"github.com/pawlhq/pawl/fsm/internal/repair"
 	"github.com/pawlhq/pawl/fsm/internal/state"
@@ -21,8 +22,17 @@ func (x *Explainer) stallAdvice(e *state.Execution, t *state.Task) string {
 	if e.Build() == "" {
 		return command.Join(advice, "Deploy code that fixes this: ")
 	}
+	if deploy.FollowsPromotions(x.S, e) {
+		return command.Join(advice, promotionAdvice(e), "The error is: ")
+	}
 	return command.Join(advice, "The execution is pinned to build ", command.Quote(e.Build()), ". Run `pawl execution upgrade ", e.ID.String(), " --build BUILD`",
 		build.UncheckedMoveCaveat(x.S, e), " with a build that fixes this: ")
+}
+
+// promotionAdvice names the remedies for an execution for which deploy.FollowsPromotions is true.
+func promotionAdvice(e *state.Execution) string {
+	return command.Join("The execution is pinned to build ", command.Quote(e.Build()), ", but it has made no call, so it follows a promotion. ",
+		"Run `pawl build promote BUILD` to roll back or to deploy a fix, or move only this execution with `pawl execution upgrade ", e.ID.String(), " --build BUILD`. ")
 }
 
 // suppliedResultAdvice explains how to correct a result that an operator has supplied, if it may have caused the stall of

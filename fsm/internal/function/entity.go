@@ -7,6 +7,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
+	"github.com/pawlhq/pawl/fsm/internal/build"
 	"github.com/pawlhq/pawl/fsm/internal/state"
 )
 
@@ -85,12 +86,17 @@ func storeEntity(s *state.State, id state.EntityID, value state.Data) {
 		x = s.Entities.Insert(&state.Entity{ID: id})
 	}
 	s.NextTie++
+	build.UpdateEntityVersion(s, x, value.Bytes())
 	x.State, x.Revision, x.Updated = value, s.NextTie, s.Now
 }
 
 func removeEntity(s *state.State, id state.EntityID) (existed bool) {
 	x, ok := s.Entities.Get(id)
 	if ok {
+		if x.Version != 0 {
+			x = s.Entities.Mut(x)
+			build.UpdateEntityVersion(s, x, nil)
+		}
 		s.Entities.Remove(x)
 	}
 	return ok

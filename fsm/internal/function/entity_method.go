@@ -71,6 +71,7 @@ func EndMethod(s *state.State, e *state.Execution) {
 		removeEntity(s, m.Entity)
 	case m.State.Kind != state.DataNone:
 		storeEntity(s, m.Entity, m.State)
+		build.RecordCommittedVersion(s, e)
 	}
 	m.State, m.Deletes, m.DeferredCancel = state.Data{}, false, ""
 	flushOutboxSoon(s, e)

@@ -72,7 +72,11 @@ func beginAgain(s *state.State, e *state.Execution, mode state.RevivalMode) *sta
 	e = revive(s, e, mode, state.PhaseDelete)
 	stream.RenewTrace(s, e)
 	e.HideFrom, e.HideTo = 1, e.NextSerial
+	before := e.Function
 	e.NextSeq, e.Jumped, e.Function = 1, 0, flow.NewFunctionState(s.PlanOf(e))
+	if before != nil && e.Function != nil { // The input may be unchanged.
+		e.Function.InputOrigins = before.InputOrigins
+	}
 	e.Open, e.OpenAll, e.PermBad = 0, 0, 0
 	restartSaga(e)
 	return e

@@ -19,8 +19,9 @@ type Build struct {
 	Bytes                uint64       // the size of its declarations
 	Waker                command.BuildWaker
 	Total, Recent        BuildOutcomes
-	HasOutsideCalls      bool     // it has received a task from outside its application
-	Omitted              []string // for NoBuild, the most recent command.PromoteBuild.Omitted that was not empty
+	HasOutsideCalls      bool                  // it has received a task from outside its application
+	Omitted              []string              // for NoBuild, the most recent command.PromoteBuild.Omitted that was not empty
+	StateVersions        []command.TypeVersion // never changed in place
 }
 
 func buildFields(f *store.Codec, name *string, b *Build) {
@@ -35,6 +36,7 @@ func buildFields(f *store.Codec, name *string, b *Build) {
 	store.Each(f, 9, &b.Omitted, store.Str)
 	b.Total.fieldsFrom(f, 10)
 	b.Recent.fieldsFrom(f, 20)
+	store.List(f, 300, &b.StateVersions, (*command.TypeVersion).Fields)
 	f.Flag(310, &b.HasOutsideCalls)
 }
 

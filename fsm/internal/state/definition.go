@@ -28,8 +28,9 @@ type Definition struct {
 	Unclaimed bool   // no worker has registered this function or request yet
 	Domain    string // of the worker that has registered it
 	// Declared holds the settings from the code, and AddedMasks the masked fields that no operator has listed. Both are immutable.
-	Declared   *command.FunctionSettings
-	AddedMasks []string
+	Declared    *command.FunctionSettings
+	AddedMasks  []string
+	InputFields []string // never changed in place; see build.RecordFields
 }
 
 // DefinitionKey identifies one version of a definition or a schema.
@@ -60,6 +61,7 @@ func (d *Definition) Fields(f *store.Codec) {
 	f.Flag(200, &d.ForwardOnly)
 	store.Optional(f, 210, &d.Declared, (*command.FunctionSettings).Fields)
 	store.Each(f, 211, &d.AddedMasks, store.Str)
+	store.Each(f, 300, &d.InputFields, store.Str)
 }
 
 // ToolDiffers reports whether a declaration would change the tool of a version.

@@ -18,6 +18,7 @@ type Entity struct {
 	State    Data
 	Revision uint64 // never reused, even after a deletion
 	Updated  types.Millis
+	Version  uint32 // the state version, or 0 if it is 1 or unknown
 }
 
 // Key returns the entity's id.
@@ -29,6 +30,7 @@ func (x *Entity) Fields(f *store.Codec) {
 	DataField(f, 2, &x.State)
 	store.Num(f, 3, &x.Revision)
 	store.Signed(f, 4, &x.Updated)
+	store.Num(f, 300, &x.Version)
 }
 
 // EntityID is TYPE:KEY. A type is part of a definition's name, so it has no colon.
@@ -52,6 +54,7 @@ type EntityType struct {
 	Masked  []string // the MaskedFields of all methods, and Retired
 	// Retired has the fields that only deleted methods have masked. A field leaves this list when another method masks it.
 	Retired []string
+	History command.StateHistory
 }
 
 func entityTypeFields(f *store.Codec, name *string, x *EntityType) {
@@ -59,6 +62,7 @@ func entityTypeFields(f *store.Codec, name *string, x *EntityType) {
 	store.Each(f, 2, &x.Methods, store.Str)
 	store.Each(f, 3, &x.Masked, store.Str)
 	store.Each(f, 4, &x.Retired, store.Str)
+	x.History.FieldsFrom(f, 300)
 }
 
 // EntityMasks returns the masked fields of an entity type. The result is read only.

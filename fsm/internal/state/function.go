@@ -70,6 +70,7 @@ type FunctionState struct {
 	Unhandled        []uint32 // ascending serials of the failed tasks besides Cause
 	ChangedArguments []string // reference names
 	Secrets          []command.PinnedSecret
+	InputOrigins     []uint32 // hashes of field declarations; see build.RecordInputOrigins
 }
 
 func (x *FunctionState) fields(f *store.Codec) {
@@ -109,6 +110,7 @@ func (x *FunctionState) fields(f *store.Codec) {
 	store.Num(f, 174, &x.MessageOrder)
 	f.Flag(175, &x.UnorderedWorker)
 	store.Optional(f, 200, &x.Forward, (*ForwardRound).fields)
+	store.Each(f, 300, &x.InputOrigins, store.Num)
 }
 
 // MessageOrder selects the winner among waits whose messages are already in the inbox. The numbers are stored.

@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/internal/flow"
 	"github.com/pawlhq/pawl/fsm/internal/state"
 )
@@ -28,10 +29,31 @@ func Entities(s *state.State) error {
 			return state.InvariantError("the revoked lease of ", k.Task.String(), " blocks an entity without a timer")
 		}
 	}
+	return entityStates(s)
+}
+
+// entityStates checks the stored states, and their counts by state version.
+func entityStates(s *state.State) error {
+	counts := map[command.TypeVersion]int64{}
 	for id, x := range s.Entities.All() {
-		if entityType, _ := id.Split(); x.State.Size() == 0 || x.Revision == 0 || !s.EntityTypes.Has(entityType) {
+		entityType, _ := id.Split()
+		if x.State.Size() == 0 || x.Revision == 0 || !s.EntityTypes.Has(entityType) {
 			return state.InvariantError("entity ", string(id), " has no state, no revision or no type")
 		}
+		if x.Version != 0 {
+			counts[command.TypeVersion{Type: entityType, Version: x.Version}]++
+		}
+	}
+	listed := 0
+	for name, x := range s.EntityTypes.All() {
+		for _, c := range x.History.Counts {
+			if listed++; c.Count == 0 || c.Count != counts[command.TypeVersion{Type: name, Version: c.Version}] {
+				return state.InvariantError("entity type ", name, " has a wrong count for state version ", command.Itoa(int64(c.Version)))
+			}
+		}
+	}
+	if listed != len(counts) {
+		return state.InvariantError("the state version of an entity is missing from the counts of its type")
 	}
 	return nil
 }

@@ -75,6 +75,12 @@ func (v View) BuildDeclarations(name string) (*command.RegisterBuild, bool) {
 	return c, ok
 }
 
+// MigrationWarnings describes the entities that the current build could not read after a promotion, and what happens to
+// their calls.
+func (v View) MigrationWarnings(c *command.PromoteBuild) []string {
+	return build.MigrationWarnings(StateOf(v), c)
+}
+
 // BuildExecutions returns the executions that BuildInfo.Executions counts and whose ids are above after, in ascending order.
 //
 //go:noinline

@@ -8,6 +8,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
 	"github.com/pawlhq/pawl/fsm/internal/apply"
+	"github.com/pawlhq/pawl/fsm/internal/build"
 	"github.com/pawlhq/pawl/fsm/internal/dispatch"
 	"github.com/pawlhq/pawl/fsm/internal/flow"
 	"github.com/pawlhq/pawl/fsm/internal/function"
@@ -36,8 +37,9 @@ type CallPage struct {
 	Next    uint32                // the id at which the next page starts; 0 on the last page
 	Rules   command.FunctionRules // unspecified until the function has reported
 	// CodeOrder means that the execution follows the code order of messages.
-	CodeOrder bool
-	Began     types.Millis // see function.BeganAt
+	CodeOrder    bool
+	Began        types.Millis // see function.BeganAt
+	FieldOrigins string       // as in command.Leased
 }
 
 const (
@@ -66,6 +68,7 @@ func (v View) Calls(q CallQuery) (CallPage, *command.Rejection) {
 	}
 	page, size, scanned := CallPage{Entries: e.Function.Entries, Rules: function.KnownRules(s, e)}, 0, 0
 	page.CodeOrder, page.Began = !flow.FollowsArrivalOrder(s, e), function.BeganAt(s, e)
+	page.FieldOrigins = build.FieldOrigins(s, e)
 	attempt := store.Peek(s.Tasks.Records, (*state.Task).Result)
 	for id, f := range s.Fragments.From(types.TaskID{Exec: e.ID, Serial: q.From}) {
 		if id.Exec != e.ID {

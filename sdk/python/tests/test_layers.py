@@ -19,6 +19,7 @@ LAYERS = [
     "_payload",
     "_envelope _error_report _input_schema",
     "_trigger_metadata",
+    "_declared_fields",
     "_replay _sealed _tools _transport _triggers",
     "_client _set_order",
     "_targets _waiting_calls",

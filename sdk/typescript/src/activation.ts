@@ -1,4 +1,5 @@
 import type { RequestContext } from './context.js'
+import { inputProblem } from './declared-fields.js'
 import { decodeRecorded, inputSource } from './defaults.js'
 import { EntityState } from './entity/state.js'
 import { NewerState } from './entity/version.js'
@@ -26,7 +27,7 @@ import {
 import { checkInput } from './input-check.js'
 import { PayloadError } from './json.js'
 import type { Ending } from './work-stream/messages.js'
-import type { Logger } from './log.js'
+import { type Logger, silent } from './log.js'
 import { chain, decode, encode } from './payload.js'
 import { remainingEffectsIn } from './entity/remaining-effects.js'
 import { scope } from './replay/branch.js'
@@ -55,7 +56,14 @@ export interface History {
   traceContext?: TraceContext
   /** The seed of new UUIDs and random numbers, in hex. */
   valueSeed?: string | undefined
+  /** See LeasedTask.field_origins. */
+  fieldOrigins?: string | undefined
+  /** An input that was written for other fields stalls the function, even if it is not strict. */
+  exactInput?: boolean
 }
+
+/** The functions for which this process has logged a warning about the fields of an input. */
+const warnedOfInput = new WeakSet<Spec>()
 
 const canceled: Ending = { case: 'canceled', value: {} }
 const onContinue = { hold: OnContinue.HOLD, keep: OnContinue.KEEP, discard: OnContinue.DISCARD }
@@ -74,6 +82,10 @@ export class Activation extends Machine {
   entityKey: string | undefined
   /** The code has called continueWith. */
   continues = false
+  /** The run has stalled because its input was written for other fields. */
+  inputMismatch = false
+  private readonly fieldOrigins: string | undefined
+  private readonly exactInput: boolean
   /** The number of cancellations that the body was aware of when it ended. */
   private bodyAwareOf = 0
   /** The error of the call that has failed the function. */
@@ -104,6 +116,8 @@ export class Activation extends Machine {
     this.executionId = executionId
     this.context = Object.freeze(sortKeys(context))
     this.valueSeed = valueSeed
+    this.fieldOrigins = history.fieldOrigins
+    this.exactInput = strict || history.exactInput === true
     if (!target.messageOrder && followsCodeOrder(calls, codeOrder, history.rules))
       this.arrivals.concurrent = new ConcurrentWaits()
     const state = target.entity && calls.find(({ ref }) => ref === entityRef)?.output
@@ -186,6 +200,7 @@ export class Activation extends Machine {
   /** Runs the body. It returns the ending that the body asks for, or undefined after a stall. */
   private async execute(text: string, state: string | undefined): Promise<Ending | undefined> {
     let input, result
+    if (this.stallsForOldInput(text)) return undefined
     try {
       const format = this.target.input
       const keepsMetadata = this.config.rules === FunctionRules.V0_3 && !format.schema
@@ -193,14 +208,18 @@ export class Activation extends Machine {
       input = chain(selected, (payload) => decodeRecorded(this, inputSource, payload, format))
       if (input instanceof Promise) input = await input
     } catch (error) {
-      return this.rejectInput(error)
+      return this.stallsForOldInput(text, messageOf(error)) ? undefined : this.rejectInput(error)
     }
     if (this.target.entity) {
       try {
         if (state === undefined) throw new Error('the server has sent no state, so this execution is not a method call')
         this.entityState = new EntityState(this.target.entity, state)
         const checked = await this.entityState.check()
-        this.entityState.reportRename(checked, (message) => scope.run(undefined, () => this.logger.warn(message)))
+        this.entityState.reportRename(
+          checked,
+          (message) => scope.run(undefined, () => this.logger.warn(message)),
+          this.fieldOrigins,
+        )
       } catch (error) {
         const advice =
           error instanceof NewerState ? '' : '; fix the code, or terminate the call and use `pawl entity set`'
@@ -221,6 +240,20 @@ export class Activation extends Machine {
     } catch (error) {
       return void this.stall(`output: ${messageOf(error)}`, 'bug', error)
     }
+  }
+
+  /** Stalls a strict function whose input was written for other fields. Any other function warns once. */
+  private stallsForOldInput(text: string, error?: string): boolean {
+    const problem = inputProblem(text, this.target.input, this.fieldOrigins, error)
+    if (!problem) return false
+    if (this.exactInput) {
+      this.inputMismatch = true
+      this.stall(problem, 'mismatch')
+    } else if (this.logger !== silent && !warnedOfInput.has(this.target)) {
+      warnedOfInput.add(this.target)
+      scope.run(undefined, () => this.logger.warn(`pawl: function ${this.target.name}: ${problem}`))
+    }
+    return this.inputMismatch
   }
 
   /** Returns the ending for an input that does not fit its schema, or stalls if the schema may be wrong. */

@@ -179,7 +179,7 @@ function describeReplay(
 ): [stalls: boolean, reason: string] {
   const { target, executionId, fault, matcher, outbox } = code
   const calls = past.calls.filter(({ ref }) => ref !== entityRef)
-  if (target.entity && calls.length === past.calls.length) {
+  if (target.entity && calls.length === past.calls.length && !code.inputMismatch) {
     // The call is delayed or queued and has no state, so the run has only decoded its input.
     if (outbox.ending?.case !== 'fail') return [false, '']
     const { reason } = outbox.ending.value
@@ -201,17 +201,18 @@ function describeReplay(
 async function history({ api }: Client, executionId: string, options: CallOptions): Promise<History> {
   const { execution } = await api.executions.get({ executionId }, options)
   const calls: RecordedCall[] = []
-  let known, rules, beganMillis, codeOrder
+  let known, rules, beganMillis, codeOrder, fieldOrigins
   let from = 0
   do {
     const { journal } = await api.functions.calls({ executionId, from }, options)
     rules ||= journal?.rules
     beganMillis ||= journal?.beganMillis
     codeOrder ||= journal?.codeOrder
+    fieldOrigins ||= journal?.fieldOrigins
     known ??= journal?.entries ?? 0
     for (const call of journal?.calls ?? []) calls.push(call)
     from = journal?.next ?? 0
   } while (from > 0)
   const { input = '', context } = execution ?? {}
-  return { executionId, input, context, calls, known, rules, beganMillis, codeOrder }
+  return { executionId, input, context, calls, known, rules, beganMillis, codeOrder, fieldOrigins }
 }

@@ -1,3 +1,4 @@
+import { inputFieldsOf, stateFieldsOf } from './declared-fields.js'
 import type { EntitySpec } from './entity/state.js'
 import { CallKind, FunctionRules, type NewCall_KeyConflict } from './gen/function_pb.js'
 import type { Format } from './payload.js'
@@ -174,11 +175,14 @@ export class Catalog {
         kind === 'step' ? { name, location, defaults } : [],
       ),
       functions: this.functions.map(
-        ({ name, version, location, entity, tool, strict, settings, messageOrder, triggers = [] }) => ({
+        ({ name, version, location, entity, input, tool, strict, settings, messageOrder, triggers = [] }) => ({
           name,
           version,
           location,
           entity: entity?.type,
+          inputFields: inputFieldsOf(input.schema),
+          stateFields: entity && stateFieldsOf(entity),
+          stateVersion: entity?.stateVersion,
           tool,
           strict,
           settings,

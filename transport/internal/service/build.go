@@ -129,6 +129,9 @@ func wireBuild(v fsm.View, b *fsm.BuildInfo, workers queueWorkers) *apiv1.Build 
 		RecentSince: wire.Timestamp(b.RecentSince),
 	}
 	addHealth(v, b, m)
+	for _, text := range b.Migrated {
+		m.Blockers = append(m.Blockers, wire.ValidText(text))
+	}
 	if c, ok := v.BuildDeclarations(b.Name); ok {
 		m.Functions, m.Steps = gate.DeclaredNames(c)
 	}

@@ -59,6 +59,7 @@ func (b *builds) Promote(ctx context.Context, req *apiv1.PromoteBuildRequest) (*
 		res.Warnings = append(res.Warnings, foreignStepWarnings(before, c)...)
 	}
 	res.Warnings = append(canaryWarnings(before, res.Build, c.Percent), res.Warnings...)
+	res.Warnings = append(res.Warnings, migrationWarnings(before, c)...)
 	out, err := b.change(ctx, req.RequestId, req.DryRun, c)
 	if err != nil {
 		return nil, err

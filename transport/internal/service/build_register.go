@@ -18,6 +18,7 @@ func (b *builds) Register(ctx context.Context, req *apiv1.RegisterBuildRequest) 
 	if err != nil {
 		return nil, wire.ChangeError(b.node.LogInternal(err))
 	}
+	unchecked := limitFields(c)
 	out, err := b.node.DryRun(ctx, c)
 	if err != nil {
 		return nil, err
@@ -36,6 +37,9 @@ func (b *builds) Register(ctx context.Context, req *apiv1.RegisterBuildRequest) 
 	res := &apiv1.RegisterBuildResponse{Status: buildStatuses[info.State], Position: wire.Position(v).String()}
 	if info.Percent == 0 {
 		res.Warnings = append(res.Warnings, noShareWarning(&info))
+	}
+	if len(unchecked) > 0 {
+		res.Warnings = append(res.Warnings, "the worker declares too many fields, so Pawl cannot detect a renamed field of "+listNames(unchecked))
 	}
 	for i := range c.Functions {
 		for _, ignored := range ignoredSettings(v, req.Functions[i].GetSettings(), &c.Functions[i].RegisterFunction) {

@@ -62,6 +62,9 @@ func (f *functions) registerCommands(ctx context.Context, req *apiv1.RegisterFun
 	if err := f.declareSettings(ctx, req.Settings, register); err != nil {
 		return nil, nil, err
 	}
+	if err := f.declareFields(ctx, req, register); err != nil {
+		return nil, nil, err
+	}
 	return register, triggers, f.declareTools(ctx, req, register)
 }
 

@@ -258,7 +258,7 @@ func FillLeasedTask(m *apiv1.LeasedTask, l *fsm.Leased) {
 	m.Input = Text(l.Input)
 	m.ResponseMillis = int64(l.ResponseMillis)
 	m.Replay, m.Step, m.Inline, m.EntityState = l.Replay, l.Step, l.Inline, Text(l.EntityState)
-	m.Rules = apiv1.FunctionRules(l.Rules)
+	m.Rules, m.FieldOrigins = apiv1.FunctionRules(l.Rules), l.FieldOrigins
 	m.Traceparent, m.Tracestate = l.Context.Traceparent(), l.Context.State
 	m.IdempotencyKey, m.CompensatedKey, m.ValueSeed = l.Key.String(), l.CompensatedKey, l.ValueSeed.Bytes()
 	m.Checkpoint, m.Context = Text(l.Checkpoint), l.RequestContext.Map()

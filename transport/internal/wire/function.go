@@ -111,7 +111,7 @@ func AdvanceResult(exec fsm.ExecID, a *fsm.Advanced) *apiv1.AdvanceResult {
 // Journal converts a page of a function's calls.
 func Journal(task string, page *fsm.CallPage) *apiv1.Journal {
 	m := &apiv1.Journal{TaskId: task, Entries: page.Entries, Next: page.Next, CodeOrder: page.CodeOrder, Calls: make([]*apiv1.RecordedCall, len(page.Calls))}
-	m.Rules, m.BeganMillis = apiv1.FunctionRules(page.Rules), int64(page.Began)
+	m.Rules, m.BeganMillis, m.FieldOrigins = apiv1.FunctionRules(page.Rules), int64(page.Began), page.FieldOrigins
 	for i := range page.Calls {
 		m.Calls[i] = Call(&page.Calls[i])
 	}

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import inspect
 import sys
@@ -13,6 +14,7 @@ from pydantic import BaseModel, PydanticUserError, RootModel
 
 from pawl._calls import invocation_of
 from pawl._client.client import AsyncClient, Client, default_async_client, default_client
+from pawl._declared_fields import declare_fields
 from pawl._endpoints import Endpoint, MethodEndpoint
 from pawl._envelope import remove_member
 from pawl._errors import PayloadError
@@ -24,8 +26,9 @@ from pawl._replay.invocation import Code, Invocation
 from pawl._settings import Settings
 from pawl._targets import Function, MessageOrder, Rules, _declare, declared_entities, remote_function
 from pawl._threads import run_to_end
-from pawl._values.shape import is_record
+from pawl._values.shape import is_record, shape_of
 from pawl.api.v1.entity_pb2 import GetEntityRequest
+from pawl.api.v1.function_pb2 import RegisterFunctionRequest
 
 E = TypeVar("E")
 P = ParamSpec("P")
@@ -145,6 +148,13 @@ class _MethodFunction(Function[..., Any, Any]):
                 raise TypeError("the first parameter of an entity's method must be self")
             if ENTITY_KEY in parameters:
                 raise TypeError(f"the parameter {ENTITY_KEY} is reserved; read the key with pawl.entity_key()")
+
+    def _registration(self) -> RegisterFunctionRequest:
+        request = super()._registration()
+        request.state_version = self._state_version.number
+        with contextlib.suppress(NameError, PydanticUserError):  # _code reports an invalid class.
+            request.state_fields = declare_fields(shape_of(self._class))
+        return request
 
     def _code(self) -> Code:
         with self._origin.locate_errors(f"the state of {self._entity}: "):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import copy
 import functools
 import inspect
@@ -26,6 +27,7 @@ from pawl._client.client import AsyncClient, Client, default_async_client, defau
 from pawl._client.execution import AsyncExecution, Execution
 from pawl._client.startable import Startable
 from pawl._context import NEEDS_IN_FUNCTION, current_tool, freeze_context
+from pawl._declared_fields import declare_fields
 from pawl._duration import Duration, to_millis
 from pawl._errors import PayloadError, Terminal
 from pawl._input_schema import input_schema
@@ -613,6 +615,9 @@ class Function(_Declaration[P, T], Generic[P, R, T]):
 
     def _registration(self) -> RegisterFunctionRequest:
         request = RegisterFunctionRequest(name=self.name, version=self.version, entity=self._entity, strict=self.strict)
+        # A client may start a function whose annotations only the worker can resolve.
+        with contextlib.suppress(TypeError):
+            request.input_fields = declare_fields(self._signature.input.shape)
         for name, starts in sorted(declared_requests.get(self.name, {}).items()):
             request.requests.add(name=name, starts=starts)
         if self._forward_only:

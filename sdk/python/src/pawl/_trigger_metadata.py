@@ -4,7 +4,7 @@ from pawl._envelope import join_object, split_object
 from pawl._errors import PayloadError
 from pawl._payload import Signature
 
-_NAMES = (
+METADATA_NAMES = (
     "_startedByScheduler",
     "_scheduledTime",
     "_executedTime",
@@ -20,9 +20,9 @@ def select_input(signature: Signature, text: str, *, prefer_whole: bool) -> str:
 
     With prefer_whole, it omits the metadata only if the whole input fails validation, as the rules of 0.3 require.
     """
-    if ("_" not in text and "." not in text) or not any(name in text for name in _NAMES):
+    if ("_" not in text and "." not in text) or not any(name in text for name in METADATA_NAMES):
         return text
-    stripped = join_object({name: value for name, value in split_object(text).items() if name not in _NAMES})
+    stripped = join_object({name: value for name, value in split_object(text).items() if name not in METADATA_NAMES})
     try:
         if signature.arguments(text) or prefer_whole:
             return text

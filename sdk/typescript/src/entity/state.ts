@@ -1,6 +1,7 @@
 // Loads, checks and encodes the state of an entity for one run of a method.
 import { stateDifference } from './comparison.js'
 import { stamp, type StateVersion, upgrade } from './version.js'
+import { stateProblem } from '../declared-fields.js'
 import { Terminal } from '../errors.js'
 import { atPath, parse, PayloadError } from '../json.js'
 import { decode, encodeObject, isObject, maxPayload, type Schema } from '../payload.js'
@@ -35,6 +36,8 @@ export function withDefaults({ defaults }: EntitySpec, state: object): Record<st
 export class EntityState {
   readonly value: Record<string, unknown>
   deleted = false
+  /** The stored state in the current version, without defaults. */
+  private readonly state: object
   private readonly initial: string
   private readonly migrated: boolean
   /** The top-level fields that got their defaults. */
@@ -46,6 +49,7 @@ export class EntityState {
   ) {
     const { state, migrated } = upgrade(entity, stored)
     this.value = withDefaults(entity, state)
+    this.state = state
     this.migrated = migrated
     this.missing = absentFrom(state, this.value)
     this.initial = encodeObject(this.value)
@@ -71,8 +75,9 @@ export class EntityState {
   }
 
   /** Throws for a suspected rename in a strict or versioned entity. Any other entity warns once. */
-  reportRename(checked: unknown, warn: (message: string) => void): void {
-    const problem = this.suspectedRename(checked)
+  reportRename(checked: unknown, warn: (message: string) => void, origins?: string): void {
+    // A nested object may be a map, so only the earlier declarations can prove a rename in it.
+    const problem = this.suspectedRename(checked) ?? stateProblem(this.state, this.entity, origins)
     if (problem) this.reportLoss(problem, warn)
   }
 

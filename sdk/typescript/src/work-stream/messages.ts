@@ -70,6 +70,10 @@ export interface FunctionRegistration {
   triggers?: readonly Trigger[]
   /** The entity type, if the function is a method. */
   entity?: string | undefined
+  /** The declared fields, or empty strings if they are unknown. */
+  inputFields?: string | undefined
+  stateFields?: string | undefined
+  stateVersion?: number | undefined
   requests?: RequestRegistration[]
   tool?: ToolRegistration | undefined
 }
@@ -115,6 +119,8 @@ export interface Task extends TraceContext {
   checkpoint?: string | undefined
   /** For a method without records: the state of its entity. */
   entityState?: string | undefined
+  /** See LeasedTask.field_origins. */
+  fieldOrigins?: string | undefined
   secrets?: Record<string, string> | undefined
 }
 
@@ -207,6 +213,7 @@ export interface Page {
   beganMillis?: bigint | undefined
   rules?: FunctionRules | undefined
   codeOrder?: boolean | undefined
+  fieldOrigins?: string | undefined
   /** Set on the first page that an inline step reads. */
   caller?: InlineCaller | undefined
 }

@@ -97,6 +97,7 @@ function packTask(task: Task) {
     task.traceparent,
     task.tracestate,
     task.rules,
+    task.fieldOrigins,
   ] as const
 }
 
@@ -124,6 +125,7 @@ function unpackTask(packed: ReturnType<typeof packTask>): Task & Record<keyof Ta
     traceparent: packed[18],
     tracestate: packed[19],
     rules: packed[20],
+    fieldOrigins: packed[21],
   }
 }
 

@@ -451,8 +451,9 @@ export class WorkStream {
     } else if (advance) {
       this.advanced(report, advance)
     } else {
-      const { entries = 0, calls = [], next = 0, caller, rules, beganMillis, codeOrder } = journal ?? {}
-      this.events.push({ type: 'page', handle, page: { entries, calls, next, caller, rules, beganMillis, codeOrder } })
+      const { entries = 0, calls = [], next = 0, caller, rules, beganMillis, codeOrder, fieldOrigins } = journal ?? {}
+      const page = { entries, calls, next, caller, rules, beganMillis, codeOrder, fieldOrigins }
+      this.events.push({ type: 'page', handle, page })
     }
   }
 
@@ -585,6 +586,7 @@ function taskOf(task: LeasedTask, handle: number): Task {
     context: task.context,
     checkpoint: task.checkpoint,
     entityState: task.entityState,
+    fieldOrigins: task.fieldOrigins || undefined,
     secrets: Object.keys(task.runtimeMetadata).length > 0 ? task.runtimeMetadata : undefined,
     traceparent: task.traceparent || undefined,
     tracestate: task.traceparent ? task.tracestate : undefined,

@@ -53,7 +53,7 @@ export class ClosureSearch {
   /** Reads the input and all records of the function. A replay task uses it too. */
   async readHistory(first?: Page): Promise<History> {
     let page = first ?? (await this.read(0))
-    const { entries: known, rules, beganMillis, calls, caller } = page
+    const { entries: known, rules, beganMillis, calls, caller, fieldOrigins } = page
     while (page.next > 0) {
       page = await this.read(page.next)
       for (const call of page.calls) calls.push(call)
@@ -62,7 +62,18 @@ export class ClosureSearch {
     const { executionId, context } = task
     const valueSeed = Buffer.from(caller?.valueSeed ?? []).toString('hex')
     const input = caller?.input ?? ''
-    return { executionId, context, input, calls, known, rules, beganMillis, valueSeed, traceContext: task }
+    return {
+      executionId,
+      context,
+      input,
+      calls,
+      known,
+      rules,
+      beganMillis,
+      valueSeed,
+      fieldOrigins,
+      traceContext: task,
+    }
   }
 
   private async replay(caller: InlineCaller, page: Page): Promise<Closure> {

@@ -450,6 +450,7 @@ export class FunctionRun {
       valueSeed,
       context,
       traceContext: this.task,
+      fieldOrigins: this.task.fieldOrigins,
     }
     const code = (this.code = new Activation(this.target, history, { ...config, observer }, options.logger))
     if (!earlier) return

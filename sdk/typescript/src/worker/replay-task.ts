@@ -35,7 +35,7 @@ async function compare(dispatcher: Dispatcher, step: StepRun): Promise<string> {
   const entity = target.entity && { ...target.entity, strict: true } // A warning about the state becomes a stall.
   let code: Activation
   try {
-    code = new Activation({ ...target, entity }, history, config, silent)
+    code = new Activation({ ...target, entity }, { ...history, exactInput: true }, config, silent)
     await new Promise((idle) => scope.run(undefined, () => code.run(idle, history.known)))
   } finally {
     observer?.close()

@@ -571,7 +571,13 @@ type RegisterFunctionRequest struct {
 	// New executions follow the rules V0_6. It requires strict, and the feature "forward_only".
 	ForwardOnly bool `protobuf:"varint,75,opt,name=forward_only,json=forwardOnly,proto3" json:"forward_only,omitempty"`
 	// The settings that a forward-only function declares. If it is unset, the settings do not change.
-	Settings      *FunctionSettings `protobuf:"bytes,76,opt,name=settings,proto3" json:"settings,omitempty"`
+	Settings *FunctionSettings `protobuf:"bytes,76,opt,name=settings,proto3" json:"settings,omitempty"`
+	// The fields that the code declares for its input and for its entity's state; see docs/internals/renamed-fields.md.
+	// Each is a JSON text, or empty if the fields are unknown. The server ignores one that exceeds 4 KiB.
+	InputFields string `protobuf:"bytes,90,opt,name=input_fields,json=inputFields,proto3" json:"input_fields,omitempty"`
+	StateFields string `protobuf:"bytes,91,opt,name=state_fields,json=stateFields,proto3" json:"state_fields,omitempty"`
+	// For a method: the state version of its entity, from 1. 0 means that it is unknown.
+	StateVersion  uint32 `protobuf:"varint,92,opt,name=state_version,json=stateVersion,proto3" json:"state_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -681,6 +687,27 @@ func (x *RegisterFunctionRequest) GetSettings() *FunctionSettings {
 		return x.Settings
 	}
 	return nil
+}
+
+func (x *RegisterFunctionRequest) GetInputFields() string {
+	if x != nil {
+		return x.InputFields
+	}
+	return ""
+}
+
+func (x *RegisterFunctionRequest) GetStateFields() string {
+	if x != nil {
+		return x.StateFields
+	}
+	return ""
+}
+
+func (x *RegisterFunctionRequest) GetStateVersion() uint32 {
+	if x != nil {
+		return x.StateVersion
+	}
+	return 0
 }
 
 // FunctionSettings holds the settings that a function declares in code.
@@ -2597,7 +2624,9 @@ type Journal struct {
 	CodeOrder bool `protobuf:"varint,7,opt,name=code_order,json=codeOrder,proto3" json:"code_order,omitempty"`
 	// Under the rules V0_6: the time that the code sees before its first result, in Unix milliseconds. It is
 	// set in reads, once the round has a call.
-	BeganMillis   int64 `protobuf:"varint,75,opt,name=began_millis,json=beganMillis,proto3" json:"began_millis,omitempty"`
+	BeganMillis int64 `protobuf:"varint,75,opt,name=began_millis,json=beganMillis,proto3" json:"began_millis,omitempty"`
+	// As in LeasedTask. It is set in reads.
+	FieldOrigins  string `protobuf:"bytes,90,opt,name=field_origins,json=fieldOrigins,proto3" json:"field_origins,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2686,6 +2715,13 @@ func (x *Journal) GetBeganMillis() int64 {
 		return x.BeganMillis
 	}
 	return 0
+}
+
+func (x *Journal) GetFieldOrigins() string {
+	if x != nil {
+		return x.FieldOrigins
+	}
+	return ""
 }
 
 // InlineCaller describes the function that has called an inline step.
@@ -3665,7 +3701,7 @@ var File_pawl_api_v1_function_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\n" +
-	"\x1apawl/api/v1/function.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pawl/api/v1/call.proto\x1a\x18pawl/api/v1/common.proto\"\xae\x03\n" +
+	"\x1apawl/api/v1/function.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pawl/api/v1/call.proto\x1a\x18pawl/api/v1/common.proto\"\x99\x04\n" +
 	"\x17RegisterFunctionRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x05R\aversion\x12\x1a\n" +
@@ -3677,7 +3713,10 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x06strict\x18\x0f \x01(\bR\x06strict\x12\x16\n" +
 	"\x06domain\x18< \x01(\tR\x06domain\x12!\n" +
 	"\fforward_only\x18K \x01(\bR\vforwardOnly\x129\n" +
-	"\bsettings\x18L \x01(\v2\x1d.pawl.api.v1.FunctionSettingsR\bsettings\"\xaa\x01\n" +
+	"\bsettings\x18L \x01(\v2\x1d.pawl.api.v1.FunctionSettingsR\bsettings\x12!\n" +
+	"\finput_fields\x18Z \x01(\tR\vinputFields\x12!\n" +
+	"\fstate_fields\x18[ \x01(\tR\vstateFields\x12#\n" +
+	"\rstate_version\x18\\ \x01(\rR\fstateVersion\"\xaa\x01\n" +
 	"\x10FunctionSettings\x12,\n" +
 	"\x12time_limit_seconds\x18\x01 \x01(\x03R\x10timeLimitSeconds\x12#\n" +
 	"\rmasked_fields\x18\x02 \x03(\tR\fmaskedFields\x12 \n" +
@@ -3869,7 +3908,7 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x06FAILED\x10\x02\x12\r\n" +
 	"\tTIMED_OUT\x10\x03\x12\f\n" +
 	"\bCANCELED\x10\x04\x12\v\n" +
-	"\aDROPPED\x10\x05\"\xa8\x02\n" +
+	"\aDROPPED\x10\x05\"\xcd\x02\n" +
 	"\aJournal\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x18\n" +
 	"\aentries\x18\x02 \x01(\rR\aentries\x12/\n" +
@@ -3879,7 +3918,8 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x05rules\x18\x06 \x01(\x0e2\x1a.pawl.api.v1.FunctionRulesR\x05rules\x12\x1d\n" +
 	"\n" +
 	"code_order\x18\a \x01(\bR\tcodeOrder\x12!\n" +
-	"\fbegan_millis\x18K \x01(\x03R\vbeganMillis\"\x89\x01\n" +
+	"\fbegan_millis\x18K \x01(\x03R\vbeganMillis\x12#\n" +
+	"\rfield_origins\x18Z \x01(\tR\ffieldOrigins\"\x89\x01\n" +
 	"\fInlineCaller\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x05R\aversion\x12\x14\n" +

@@ -619,7 +619,10 @@ type LeasedTask struct {
 	// Set for an inline step. Its input does not have the arguments, so only its closure may run it.
 	Inline bool `protobuf:"varint,26,opt,name=inline,proto3" json:"inline,omitempty"`
 	// For the task of a function: the rules of the execution. If it is unset, the first report selects them.
-	Rules         FunctionRules `protobuf:"varint,75,opt,name=rules,proto3,enum=pawl.api.v1.FunctionRules" json:"rules,omitempty"`
+	Rules FunctionRules `protobuf:"varint,75,opt,name=rules,proto3,enum=pawl.api.v1.FunctionRules" json:"rules,omitempty"`
+	// For the task of a function: a JSON object whose lists "input" and "state" have the field declarations of the code
+	// that may have written that data. It is empty if no declaration has changed. See docs/internals/renamed-fields.md.
+	FieldOrigins  string `protobuf:"bytes,90,opt,name=field_origins,json=fieldOrigins,proto3" json:"field_origins,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -841,6 +844,13 @@ func (x *LeasedTask) GetRules() FunctionRules {
 		return x.Rules
 	}
 	return FunctionRules_FUNCTION_RULES_UNSPECIFIED
+}
+
+func (x *LeasedTask) GetFieldOrigins() string {
+	if x != nil {
+		return x.FieldOrigins
+	}
+	return ""
 }
 
 type IssueCallbackRequest struct {
@@ -2722,7 +2732,7 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\x06FAILED\x10\x06\x12\x1e\n" +
 	"\x1aFAILED_WITH_TERMINAL_ERROR\x10\a\x12\r\n" +
 	"\tTIMED_OUT\x10\b\x12\f\n" +
-	"\bCANCELED\x10\t\"\xaa\b\n" +
+	"\bCANCELED\x10\t\"\xcf\b\n" +
 	"\n" +
 	"LeasedTask\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12!\n" +
@@ -2759,7 +2769,8 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\acontext\x18\x18 \x03(\v2$.pawl.api.v1.LeasedTask.ContextEntryR\acontext\x12!\n" +
 	"\fentity_state\x18\x19 \x01(\tR\ventityState\x12\x16\n" +
 	"\x06inline\x18\x1a \x01(\bR\x06inline\x120\n" +
-	"\x05rules\x18K \x01(\x0e2\x1a.pawl.api.v1.FunctionRulesR\x05rules\x1aB\n" +
+	"\x05rules\x18K \x01(\x0e2\x1a.pawl.api.v1.FunctionRulesR\x05rules\x12#\n" +
+	"\rfield_origins\x18Z \x01(\tR\ffieldOrigins\x1aB\n" +
 	"\x14RuntimeMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +

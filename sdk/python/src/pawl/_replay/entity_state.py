@@ -8,6 +8,7 @@ from typing import Any
 
 from pydantic import RootModel
 
+from pawl._declared_fields import state_problem
 from pawl._envelope import _exact_json, decode_unwrapped, remove_member, split_object, unwrap
 from pawl._errors import PayloadError, Terminal
 from pawl._payload import MAX_PAYLOAD, decoder_of, size_of, to_json
@@ -30,7 +31,7 @@ _MAX_WARNINGS = 256  # A process remembers this many, and does not log them agai
 class EntityState:
     """The instance on which one run of a method operates."""
 
-    def __init__(self, branch: Branch, cls: type, version: StateVersion, stored: str) -> None:
+    def __init__(self, branch: Branch, cls: type, version: StateVersion, stored: str, origins: str = "") -> None:
         stored, migrated = version.upgrade(stored)
         self._version, self._stored = version, stored
         self.instance = decode_state(cls, stored)
@@ -53,6 +54,8 @@ class EntityState:
         self._unknown_tags = {path: tag for path, tag in tags.items() if f"{path}/".startswith(prefixes)}
         if self._unknown:
             self._verify_names()
+        if problem := state_problem(shape_of(cls), data, origins):  # It also finds the fields of a TypedDict.
+            self._report_loss(problem)
 
     def encode(self) -> str:
         """Returns the new state, or the empty string if it is unchanged. Raises PayloadError if it is invalid."""

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from typing import Any, NoReturn
 
 from pawl._context import NO_CONTEXT, current_context
+from pawl._declared_fields import input_problem
 from pawl._error_report import error_output, error_reason
 from pawl._errors import BadSignal, CallError, Canceled, Defect, PayloadError, Terminal
 from pawl._payload import Signature, encode, explain, shorten
@@ -114,6 +115,7 @@ class Invocation:
         self.quiet = False  # Discard all log records.
         self.logs_replay = False  # Keep the log records of code that has run before.
         self.context = NO_CONTEXT
+        self.field_origins = ""  # see LeasedTask.field_origins
         self.clock: Callable[[], float] = time.time
         self._trace = trace
         self.entity_key, self.deletes_entity = "", False
@@ -151,9 +153,13 @@ class Invocation:
     async def _run(self, branch: Branch) -> Ending:
         code, machine = self.code, self.machine
         input, is_method = machine.input, code.entity is not None
+        if is_method:
+            input, self.entity_key = split_key(input)
+        if self.field_origins and (problem := input_problem(code.signature, input, self.field_origins)):
+            if machine.strict or machine.matcher.exact_state:
+                machine.abort(branch, problem, mismatch=True)
+            _warn_of_old_input(code.name, problem)
         try:
-            if is_method:
-                input, self.entity_key = split_key(input)
             arguments = decode_input(branch, code.signature, input)
         except PayloadError as error:
             if self._fresh:
@@ -183,7 +189,7 @@ class Invocation:
         if not self._stored_state:
             self.machine.abort(branch, f"{self.code.name} was not started as an entity's method", mismatch=True)
         try:
-            return EntityState(branch, cls, self.code.state_version, self._stored_state)
+            return EntityState(branch, cls, self.code.state_version, self._stored_state, self.field_origins)
         except Exception as error:  # A validator may raise anything.
             problem = str(error) if isinstance(error, PayloadError) else explain(error)
             self.machine.abort(branch, f"the entity's state does not fit its class: {problem}", mismatch=True)
@@ -318,3 +324,8 @@ def _warn_of_unknown_outcome(function: str, step: str) -> None:
         function,
         step,
     )
+
+
+@functools.lru_cache(maxsize=256)
+def _warn_of_old_input(function: str, problem: str) -> None:
+    log.warning("function %s: %s", function, problem)

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 
 from pawl._client.client import Client, default_client
 from pawl._context import freeze_context
+from pawl._declared_fields import input_problem
 from pawl._errors import NotFound
 from pawl._payload import MASKED_VALUE, message_of, to_json
 from pawl._replay.concurrent_waits import follows_code_order
@@ -130,9 +131,12 @@ def _replay(client: Client, code: Code, id: str, known_names: Declares, warnings
 
     # A method that waits for its entity has no state yet, so only its input can be checked.
     if code.entity is not None and not any(record.ref == ENTITY_RECORD for record in records):
+        arguments, _ = split_key(execution.input)
+        if code.strict and (problem := input_problem(code.signature, arguments, page.field_origins)):
+            return True, problem
         return False, _input_problem(code, execution.input, page.rules or code.selected_rules)
     invocation = Invocation(under_rules(code, page.rules), id, execution.input, records, known, known_names)
-    invocation.context = freeze_context(execution.context)
+    invocation.context, invocation.field_origins = freeze_context(execution.context), page.field_origins
     machine, idle, turns = invocation.machine, threading.Event(), -1
     invocation.quiet, machine.on_idle = True, idle.set
     machine.rules = page.rules or machine.rules

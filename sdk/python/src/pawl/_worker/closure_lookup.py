@@ -35,7 +35,7 @@ class ClosureLookup:
         self._driver = work_stream.driver_of(job.attempt.execution_id) if work_stream.options.reuse_closures else None
         self._caller = InlineCaller()
         self._records: list[RecordedCall] = []
-        self._known = 0
+        self._known, self._field_origins = 0, ""
         self._rules = FUNCTION_RULES_UNSPECIFIED
 
     def start(self) -> None:
@@ -68,6 +68,7 @@ class ClosureLookup:
     def _receive_page(self, page: Journal) -> None:
         if page.HasField("caller"):
             self._caller, self._known, self._rules = page.caller, page.entries, page.rules
+            self._field_origins = page.field_origins
         self._records.extend(page.calls)
         name, version = self._caller.name, self._caller.version
         if not self._step.inline:
@@ -109,7 +110,7 @@ class ClosureLookup:
             code, attempt.execution_id, caller.input, self._records, self._known, work_stream.declares, self._job.trace
         )
         invocation.context, invocation.clock, invocation.quiet = attempt.context, work_stream.clock, True
-        machine = invocation.machine
+        machine, invocation.field_origins = invocation.machine, self._field_origins
         record, machine.rules = machine.journal.open[attempt.ref], self._rules or machine.rules
         machine.value_seed, machine.stop_at = caller.value_seed, record if stop_at_call else None
         await replay_until_idle(work_stream, machine)

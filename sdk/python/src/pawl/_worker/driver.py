@@ -466,6 +466,7 @@ class Driver:
             self.job.entity_state,
         )
         invocation.context, invocation.clock = self.job.attempt.context, work_stream.clock
+        invocation.field_origins = self.job.field_origins
         machine = self._machine = invocation.machine
         machine.value_seed, machine.rules = self.job.value_seed, self._rules
         machine.arrivals.concurrent.enabled = code_order

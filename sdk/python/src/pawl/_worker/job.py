@@ -90,6 +90,7 @@ class Job:
     inline: bool = False  # The task is a queued call of an inline step.
     value_seed: bytes = b""
     entity_state: str = ""
+    field_origins: str = ""
     rules: FunctionRules = FUNCTION_RULES_UNSPECIFIED  # of the execution
     first_checkpoint: str = ""  # the checkpoint with which the step started
     trace: TraceContext = NO_TRACE

@@ -64,7 +64,7 @@ class ReplayTask:
         comparison = Comparison(work_stream.declares, code.dropped, calls)
         invocation = Invocation(code, request["executionId"], first.caller.input, calls, first.entries, comparison)
         invocation.context, invocation.clock, invocation.quiet = self._job.attempt.context, work_stream.clock, True
-        machine = invocation.machine
+        machine, invocation.field_origins = invocation.machine, first.field_origins
         machine.rules, machine.value_seed = first.rules or machine.rules, first.caller.value_seed
         await replay_until_idle(work_stream, machine)
         if machine.fault == BLOCKED:

@@ -486,6 +486,7 @@ class WorkStream:
         job.value_seed, job.rules, attempt.compensated_key = task.value_seed, task.rules, task.compensated_key
         attempt.context, attempt._checkpoint = freeze_context(task.context), task.checkpoint
         job.trace, job.entity_state, job.inline = (task.traceparent, task.tracestate), task.entity_state, task.inline
+        job.field_origins = task.field_origins
         if self.leaving:
             self._return(job)
             return

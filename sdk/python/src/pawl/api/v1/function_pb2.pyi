@@ -54,7 +54,7 @@ FUNCTION_RULES_V0_4: FunctionRules
 FUNCTION_RULES_V0_6: FunctionRules
 
 class RegisterFunctionRequest(_message.Message):
-    __slots__ = ("name", "version", "protocol", "triggers", "requests", "entity", "tool", "strict", "domain", "forward_only", "settings")
+    __slots__ = ("name", "version", "protocol", "triggers", "requests", "entity", "tool", "strict", "domain", "forward_only", "settings", "input_fields", "state_fields", "state_version")
     NAME_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     PROTOCOL_FIELD_NUMBER: _ClassVar[int]
@@ -66,6 +66,9 @@ class RegisterFunctionRequest(_message.Message):
     DOMAIN_FIELD_NUMBER: _ClassVar[int]
     FORWARD_ONLY_FIELD_NUMBER: _ClassVar[int]
     SETTINGS_FIELD_NUMBER: _ClassVar[int]
+    INPUT_FIELDS_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELDS_FIELD_NUMBER: _ClassVar[int]
+    STATE_VERSION_FIELD_NUMBER: _ClassVar[int]
     name: str
     version: int
     protocol: int
@@ -77,7 +80,10 @@ class RegisterFunctionRequest(_message.Message):
     domain: str
     forward_only: bool
     settings: FunctionSettings
-    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., protocol: _Optional[int] = ..., triggers: _Optional[_Union[TriggerList, _Mapping]] = ..., requests: _Optional[_Iterable[_Union[RequestDeclaration, _Mapping]]] = ..., entity: _Optional[str] = ..., tool: _Optional[_Union[ToolDeclaration, _Mapping]] = ..., strict: bool = ..., domain: _Optional[str] = ..., forward_only: bool = ..., settings: _Optional[_Union[FunctionSettings, _Mapping]] = ...) -> None: ...
+    input_fields: str
+    state_fields: str
+    state_version: int
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., protocol: _Optional[int] = ..., triggers: _Optional[_Union[TriggerList, _Mapping]] = ..., requests: _Optional[_Iterable[_Union[RequestDeclaration, _Mapping]]] = ..., entity: _Optional[str] = ..., tool: _Optional[_Union[ToolDeclaration, _Mapping]] = ..., strict: bool = ..., domain: _Optional[str] = ..., forward_only: bool = ..., settings: _Optional[_Union[FunctionSettings, _Mapping]] = ..., input_fields: _Optional[str] = ..., state_fields: _Optional[str] = ..., state_version: _Optional[int] = ...) -> None: ...
 
 class FunctionSettings(_message.Message):
     __slots__ = ("time_limit_seconds", "masked_fields", "description", "input_schema")
@@ -461,7 +467,7 @@ class RecordedCall(_message.Message):
     def __init__(self, id: _Optional[int] = ..., ref: _Optional[str] = ..., kind: _Optional[_Union[CallKind, str]] = ..., name: _Optional[str] = ..., digest: _Optional[int] = ..., outcome: _Optional[_Union[RecordedCall.Outcome, str]] = ..., entry: _Optional[int] = ..., output: _Optional[str] = ..., reason: _Optional[str] = ..., compensation: bool = ..., compensated_by: _Optional[str] = ..., changed_arguments: bool = ..., cleanup: bool = ..., request: _Optional[str] = ..., unvalidated: bool = ..., inline: bool = ..., branch: _Optional[_Iterable[_Union[_call_pb2.BranchLevel, _Mapping]]] = ..., strict: bool = ..., key: _Optional[str] = ..., unknown_outcome: bool = ..., retried: bool = ..., after_failure: bool = ..., handler: bool = ..., refused: bool = ..., held: bool = ..., undecided: bool = ..., same_as: _Optional[str] = ..., arrival: _Optional[int] = ..., deliver_at: _Optional[int] = ..., overtaken: bool = ..., ended_millis: _Optional[int] = ..., clock_millis: _Optional[int] = ...) -> None: ...
 
 class Journal(_message.Message):
-    __slots__ = ("task_id", "entries", "calls", "next", "caller", "rules", "code_order", "began_millis")
+    __slots__ = ("task_id", "entries", "calls", "next", "caller", "rules", "code_order", "began_millis", "field_origins")
     TASK_ID_FIELD_NUMBER: _ClassVar[int]
     ENTRIES_FIELD_NUMBER: _ClassVar[int]
     CALLS_FIELD_NUMBER: _ClassVar[int]
@@ -470,6 +476,7 @@ class Journal(_message.Message):
     RULES_FIELD_NUMBER: _ClassVar[int]
     CODE_ORDER_FIELD_NUMBER: _ClassVar[int]
     BEGAN_MILLIS_FIELD_NUMBER: _ClassVar[int]
+    FIELD_ORIGINS_FIELD_NUMBER: _ClassVar[int]
     task_id: str
     entries: int
     calls: _containers.RepeatedCompositeFieldContainer[RecordedCall]
@@ -478,7 +485,8 @@ class Journal(_message.Message):
     rules: FunctionRules
     code_order: bool
     began_millis: int
-    def __init__(self, task_id: _Optional[str] = ..., entries: _Optional[int] = ..., calls: _Optional[_Iterable[_Union[RecordedCall, _Mapping]]] = ..., next: _Optional[int] = ..., caller: _Optional[_Union[InlineCaller, _Mapping]] = ..., rules: _Optional[_Union[FunctionRules, str]] = ..., code_order: bool = ..., began_millis: _Optional[int] = ...) -> None: ...
+    field_origins: str
+    def __init__(self, task_id: _Optional[str] = ..., entries: _Optional[int] = ..., calls: _Optional[_Iterable[_Union[RecordedCall, _Mapping]]] = ..., next: _Optional[int] = ..., caller: _Optional[_Union[InlineCaller, _Mapping]] = ..., rules: _Optional[_Union[FunctionRules, str]] = ..., code_order: bool = ..., began_millis: _Optional[int] = ..., field_origins: _Optional[str] = ...) -> None: ...
 
 class InlineCaller(_message.Message):
     __slots__ = ("name", "version", "input", "value_seed", "loaded")

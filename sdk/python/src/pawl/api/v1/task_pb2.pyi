@@ -126,7 +126,7 @@ class Task(_message.Message):
     def __init__(self, id: _Optional[str] = ..., execution_id: _Optional[str] = ..., serial: _Optional[int] = ..., ref: _Optional[str] = ..., name: _Optional[str] = ..., type: _Optional[str] = ..., kind: _Optional[str] = ..., status: _Optional[_Union[Task.Status, str]] = ..., seq: _Optional[int] = ..., retry: _Optional[int] = ..., iteration: _Optional[int] = ..., retried_of: _Optional[str] = ..., retried: bool = ..., executed: bool = ..., scheduled: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., started: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., ended: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., updated: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., input: _Optional[str] = ..., output: _Optional[str] = ..., reason: _Optional[str] = ..., worker: _Optional[str] = ..., lease: _Optional[int] = ..., done_lease: _Optional[int] = ..., unfenced: bool = ..., queue: _Optional[str] = ..., child_id: _Optional[str] = ..., polls: _Optional[int] = ..., start_delay_seconds: _Optional[int] = ..., callback_seconds: _Optional[int] = ..., due: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., within: _Optional[int] = ..., step: _Optional[str] = ..., after: _Optional[int] = ..., entry: _Optional[int] = ..., suspended: bool = ..., compensation: bool = ..., changed_arguments: bool = ..., checkpoint: _Optional[str] = ..., progressed: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., branch: _Optional[_Iterable[_Union[_call_pb2.BranchLevel, _Mapping]]] = ..., key: _Optional[str] = ..., parked: bool = ..., may_repeat: _Optional[str] = ...) -> None: ...
 
 class LeasedTask(_message.Message):
-    __slots__ = ("task_id", "execution_id", "lease", "queue", "type", "ref", "definition", "retry", "iteration", "priority", "correlation", "input", "scheduled", "response_millis", "runtime_metadata", "idempotency_key", "replay", "step", "traceparent", "tracestate", "value_seed", "compensated_key", "checkpoint", "context", "entity_state", "inline", "rules")
+    __slots__ = ("task_id", "execution_id", "lease", "queue", "type", "ref", "definition", "retry", "iteration", "priority", "correlation", "input", "scheduled", "response_millis", "runtime_metadata", "idempotency_key", "replay", "step", "traceparent", "tracestate", "value_seed", "compensated_key", "checkpoint", "context", "entity_state", "inline", "rules", "field_origins")
     class RuntimeMetadataEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -168,6 +168,7 @@ class LeasedTask(_message.Message):
     ENTITY_STATE_FIELD_NUMBER: _ClassVar[int]
     INLINE_FIELD_NUMBER: _ClassVar[int]
     RULES_FIELD_NUMBER: _ClassVar[int]
+    FIELD_ORIGINS_FIELD_NUMBER: _ClassVar[int]
     task_id: str
     execution_id: str
     lease: int
@@ -195,7 +196,8 @@ class LeasedTask(_message.Message):
     entity_state: str
     inline: bool
     rules: _function_pb2.FunctionRules
-    def __init__(self, task_id: _Optional[str] = ..., execution_id: _Optional[str] = ..., lease: _Optional[int] = ..., queue: _Optional[str] = ..., type: _Optional[str] = ..., ref: _Optional[str] = ..., definition: _Optional[str] = ..., retry: _Optional[int] = ..., iteration: _Optional[int] = ..., priority: _Optional[int] = ..., correlation: _Optional[str] = ..., input: _Optional[str] = ..., scheduled: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., response_millis: _Optional[int] = ..., runtime_metadata: _Optional[_Mapping[str, str]] = ..., idempotency_key: _Optional[str] = ..., replay: bool = ..., step: bool = ..., traceparent: _Optional[str] = ..., tracestate: _Optional[str] = ..., value_seed: _Optional[bytes] = ..., compensated_key: _Optional[str] = ..., checkpoint: _Optional[str] = ..., context: _Optional[_Mapping[str, str]] = ..., entity_state: _Optional[str] = ..., inline: bool = ..., rules: _Optional[_Union[_function_pb2.FunctionRules, str]] = ...) -> None: ...
+    field_origins: str
+    def __init__(self, task_id: _Optional[str] = ..., execution_id: _Optional[str] = ..., lease: _Optional[int] = ..., queue: _Optional[str] = ..., type: _Optional[str] = ..., ref: _Optional[str] = ..., definition: _Optional[str] = ..., retry: _Optional[int] = ..., iteration: _Optional[int] = ..., priority: _Optional[int] = ..., correlation: _Optional[str] = ..., input: _Optional[str] = ..., scheduled: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., response_millis: _Optional[int] = ..., runtime_metadata: _Optional[_Mapping[str, str]] = ..., idempotency_key: _Optional[str] = ..., replay: bool = ..., step: bool = ..., traceparent: _Optional[str] = ..., tracestate: _Optional[str] = ..., value_seed: _Optional[bytes] = ..., compensated_key: _Optional[str] = ..., checkpoint: _Optional[str] = ..., context: _Optional[_Mapping[str, str]] = ..., entity_state: _Optional[str] = ..., inline: bool = ..., rules: _Optional[_Union[_function_pb2.FunctionRules, str]] = ..., field_origins: _Optional[str] = ...) -> None: ...
 
 class IssueCallbackRequest(_message.Message):
     __slots__ = ("task_id", "lease", "ref", "id")

@@ -1,0 +1,186 @@
+package build
+
+import (
+	"bytes"
+	"cmp"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/pawlhq/pawl/fsm/command"
+	"github.com/pawlhq/pawl/fsm/internal/state"
+	"github.com/pawlhq/pawl/fsm/store"
+)
+
+// Workers register the fields that their code declares for an input and for an entity's state. The server keeps a history
+// of these declarations, and records which of them each input was written for. It does not interpret them: the worker
+// compares them with its own, and stalls if a field was renamed. See docs/internals/renamed-fields.md.
+
+const (
+	// maxInputHistory limits the declarations of one version of a function. An input that is older than all of them is not checked.
+	maxInputHistory = 32
+	// maxStateHistory is lower, because every lease of a method has the whole history.
+	maxStateHistory = 8
+	// maxOrigins covers the deployed code, a canary, and the code before them.
+	maxOrigins = 3
+	// maxOriginVersions limits the versions of a function in which an origin is looked up.
+	maxOriginVersions = 16
+	// unknownFields is the declaration of a build whose workers have not registered their fields.
+	unknownFields = `"*"`
+)
+
+// RecordFields adds the declarations of deployed code to their histories. The first entry of a history belongs to the code
+// that receives most new work, so a canary becomes the second.
+func RecordFields(s *state.State, c *command.RegisterFunction, canary bool) {
+	d, ok := LookupDefinition(s, c.Name, c.Version)
+	if ok && c.InputFields != "" {
+		history := d.InputFields
+		if len(history) == 0 { // Callers that name no version move from the previous version to this one.
+			history = previousInputFields(s, d)
+		}
+		if history = withDeclaration(history, c.InputFields, canary, maxInputHistory); !slices.Equal(history, d.InputFields) {
+			s.Definitions.Mut(d).InputFields = history
+		}
+	}
+	if x, ok := s.EntityTypes.Get(c.Entity); ok && c.StateFields != "" {
+		x.History.Fields = withDeclaration(x.History.Fields, c.StateFields, canary, maxStateHistory)
+		s.EntityTypes.Put(c.Entity, x)
+	}
+}
+
+func previousInputFields(s *state.State, d *state.Definition) []string {
+	for k, previous := range s.Definitions.Before(d.Key()) {
+		if k.Name != d.Name {
+			break
+		}
+		if k != d.Key() {
+			return previous.InputFields
+		}
+	}
+	return nil
+}
+
+// withDeclaration returns a history that has fields as its first or second entry. It does not change its argument.
+func withDeclaration(history []string, fields string, second bool, limit int) []string {
+	if len(history) > 0 && history[0] == fields {
+		return history
+	}
+	history = slices.DeleteFunc(slices.Clone(history), func(x string) bool { return x == fields })
+	position := 0
+	if second {
+		position = min(1, len(history))
+	}
+	history = slices.Insert(history, position, fields)
+	return history[:min(len(history), limit)]
+}
+
+// RecordInputOrigins stores the declarations for which the input of a new execution or a new round was written. It must
+// follow PinNewExecution, and precede PinRound.
+func RecordInputOrigins(s *state.State, c *state.Change) {
+	e := c.E
+	if e.Function == nil || !s.Since(command.FieldsAreDeclared) {
+		return
+	}
+	p := s.PlanOf(e)
+	d, ok := LookupDefinition(s, p.Name, p.Version)
+	if !ok || len(d.InputFields) == 0 {
+		return
+	}
+	writer, byCode := inputWriter(s, c)
+	a, _ := s.Applications.Get(ApplicationOf(e.Build()))
+	origins := d.InputFields[:1]
+	if x := declaration(s, writer, d); x != nil {
+		origins = []string{cmp.Or(x.InputFields, unknownFields)}
+	} else if byCode || len(d.InputFields) > 1 && bytes.Contains(e.Input.Bytes(), []byte(`"_startedByScheduler"`)) {
+		// A worker without a build, another application or a schedule may be older than the most recent deployment.
+		origins = d.InputFields[:min(len(d.InputFields), maxOrigins)]
+	} else if x := declaration(s, a.Canary, d); x != nil && x.InputFields != "" && x.InputFields != origins[0] {
+		origins = []string{origins[0], x.InputFields}
+	}
+	hashes := make([]uint32, len(origins))
+	for i, fields := range origins {
+		hashes[i] = hashFields(fields)
+	}
+	e.Function.InputOrigins = hashes
+}
+
+// inputWriter returns the build whose code has written the input of a change, if it is known. byCode is false for a client.
+func inputWriter(s *state.State, c *state.Change) (build string, byCode bool) {
+	parent, isChild := s.Executions.Get(c.E.Parent.Exec)
+	switch {
+	case c.Op == state.OpContinue:
+		return c.E.Build(), true
+	case c.Start.Caller != nil:
+		return c.Start.Caller.Build(), true
+	case isChild:
+		return parent.Build(), true
+	case c.E.Pin().Explicit:
+		return c.E.Build(), false
+	}
+	return "", false
+}
+
+// declaration returns a build's declaration of the version d, or else of its highest version. It returns nil if there is none.
+func declaration(s *state.State, build string, d *state.Definition) *command.BuildFunction {
+	code := CodeOf(s, build)
+	return cmp.Or(code.Function(d.Name, d.Version), code.Function(d.Name, 0))
+}
+
+// hashFields never returns 0, which a stored list cannot hold.
+func hashFields(fields string) uint32 { return uint32(store.HashText(fields)) | 1 }
+
+// FieldOrigins returns Leased.FieldOrigins for the task of a function.
+func FieldOrigins(s *state.State, e *state.Execution) string {
+	p := s.PlanOf(e)
+	input := inputOrigins(s, e)
+	x, _ := s.EntityTypes.Get(p.Entity)
+	states := x.History.Fields
+	if len(states) == 1 {
+		states = nil
+	}
+	if len(input)+len(states) == 0 {
+		return ""
+	}
+	return command.Join(`{"input":[`, strings.Join(input, ","), `],"state":[`, strings.Join(states, ","), "]}")
+}
+
+// inputOrigins resolves FunctionState.InputOrigins. It returns nil if the function has only ever had that declaration.
+func inputOrigins(s *state.State, e *state.Execution) (origins []string) {
+	p, hashes := s.PlanOf(e), e.Function.InputOrigins
+	d, ok := LookupDefinition(s, p.Name, p.Version)
+	switch {
+	case !ok, len(d.InputFields) == 0:
+		return nil
+	case len(d.InputFields) == 1 && (len(hashes) == 0 || len(hashes) == 1 && hashes[0] == hashFields(d.InputFields[0])):
+		return nil
+	case len(hashes) == 0: // The input is older than the history.
+		return d.InputFields[len(d.InputFields)-1:]
+	}
+	for _, hash := range hashes {
+		if fields := findFields(s, d, hash); fields != "" {
+			origins = append(origins, fields)
+		}
+	}
+	return origins
+}
+
+// findFields returns the declaration with a hash, or "". It also searches the other versions, because an execution can change its version.
+func findFields(s *state.State, d *state.Definition, hash uint32) string {
+	matches := func(fields string) bool { return hashFields(fields) == hash }
+	if matches(unknownFields) {
+		return unknownFields
+	}
+	if i := slices.IndexFunc(d.InputFields, matches); i >= 0 {
+		return d.InputFields[i]
+	}
+	left := maxOriginVersions
+	for k, other := range s.Definitions.Before(state.DefinitionKey{Name: d.Name, Version: math.MaxInt32}) {
+		if left--; k.Name != d.Name || left < 0 {
+			break
+		}
+		if i := slices.IndexFunc(other.InputFields, matches); i >= 0 {
+			return other.InputFields[i]
+		}
+	}
+	return ""
+}

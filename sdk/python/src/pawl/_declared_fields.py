@@ -1,0 +1,159 @@
+"""Describes the fields of an input or a state, and compares data with the code that wrote it.
+
+docs/internals/renamed-fields.md specifies the format and the comparison.
+"""
+
+import json
+from collections.abc import Sequence
+from functools import lru_cache
+from typing import Any, NotRequired, get_origin
+
+from pydantic import RootModel
+
+from pawl._envelope import join_object, split_object
+from pawl._payload import Signature, message_of, to_json
+from pawl._trigger_metadata import METADATA_NAMES
+from pawl._values.shape import Field, Member, Shape
+
+_MAX_BYTES = 4 << 10  # the server's limit; a larger declaration loses its deepest levels
+_MAX_DEPTH = 8
+_MAX_NODES = _MAX_BYTES // 8  # More cannot fit.
+_MAX_NAMES = 20  # of fields in one message
+_ANY = "*"  # the declaration of code whose fields are unknown, and the key of an object that accepts any field
+
+
+@lru_cache(1024)
+def declare_fields(shape: Shape) -> str:
+    """Returns the declaration as JSON, or the empty string if it is too large."""
+    for depth in range(_MAX_DEPTH, 0, -1):
+        describer = _Describer()
+        tree = describer.describe(shape, depth)
+        if isinstance(tree, dict):
+            tree = {key: node for key, node in tree.items() if key[1:] not in METADATA_NAMES}
+        if describer.nodes <= _MAX_NODES and len((text := to_json(tree)).encode()) <= _MAX_BYTES:
+            return text
+    return ""
+
+
+def input_problem(signature: Signature, text: str, origins: str) -> str:
+    """Explains why an input was written for other parameters, or returns the empty string."""
+    if not (earlier := _other_origins(signature.input.shape, origins, "input")):
+        return ""
+    members = split_object(text or "{}")
+    text = join_object({name: value for name, value in members.items() if name not in METADATA_NAMES})
+    changes = _Changes(signature.input.parse(text, strict=True), signature.input.shape, earlier)
+    if changes.unknown:
+        return f"the input was written for other code: {changes.names()}; declare both fields, or roll back"
+    if changes.incompatible:
+        try:
+            signature.arguments(text)
+        except Exception as error:  # A validator may raise anything.
+            return f"the input was written for other code: {message_of(error)}; accept the old input, or roll back"
+    return ""
+
+
+def state_problem(shape: Shape, data: Any, origins: str) -> str:
+    """Explains why a state was written with other fields, or returns the empty string."""
+    earlier = _other_origins(shape, origins, "state")
+    if not earlier or not (changes := _Changes(data, shape, earlier)).unknown:
+        return ""
+    advice = "if a field was renamed, raise state_version and convert the state in migrate"
+    return f"{changes.names()}; {advice}, and otherwise declare both fields"
+
+
+@lru_cache(1024)
+def _other_origins(shape: Shape, origins: str, kind: str) -> Sequence[Any]:
+    """Returns the origins of one kind, unless all of them equal the declaration of the shape."""
+    if not origins or not (declared := declare_fields(shape)):
+        return ()
+    found: list[Any] = json.loads(origins)[kind]
+    return found if any(origin != json.loads(declared) for origin in found) else ()
+
+
+class _Describer:
+    def __init__(self) -> None:
+        self.nodes = 0
+
+    def describe(self, shape: Shape, depth: int) -> Any:
+        self.nodes += 1
+        members = [m for m in shape.members if not issubclass(m.cls, RootModel)]  # Its content is also a member.
+        if len(members) != 1 or not depth or self.nodes > _MAX_NODES:
+            return shape.name
+        member = members[0]
+        if member.has_fields:
+            return self._object(member, depth)
+        if member.arguments and (not issubclass(member.cls, tuple) or ... in member.arguments):
+            return [self.describe(shape.child("" if member.is_mapping else 0), depth - 1)]
+        return member.name
+
+    def _object(self, member: Member, depth: int) -> dict[str, Any]:
+        node: dict[str, Any] = {_ANY: _ANY} if _accepts_any_field(member) else {}
+        for field in member.fields:
+            keys, child = dict.fromkeys((*field.input_keys, field.output_key)), self.describe(field.shape, depth - 1)
+            prefix = "!" if len(keys) == 1 and _is_required(member, field) else "?"
+            node |= {prefix + key: child for key in keys}
+        return node
+
+
+def _accepts_any_field(member: Member) -> bool:
+    """Reports whether the code can read a field that it does not declare, and so may convert an old one."""
+    config = getattr(member.cls, "model_config", None) or getattr(member.cls, "__pydantic_config__", None) or {}
+    decorators = getattr(member.cls, "__pydantic_decorators__", None)
+    validators = (v for kind in ("model_validators", "root_validators") for v in getattr(decorators, kind, {}).values())
+    return config.get("extra") == "allow" or any(validator.info.mode != "after" for validator in validators)
+
+
+def _is_required(member: Member, field: Field) -> bool:
+    if member.is_record:
+        return field.info.is_required()
+    annotation = member.cls.__annotations__.get(field.name)
+    return field.name in member.cls.__required_keys__ and get_origin(annotation) is not NotRequired
+
+
+class _Changes:
+    """The result of comparing data with the current declaration and with its origins."""
+
+    def __init__(self, data: Any, shape: Shape, origins: Sequence[Any]) -> None:
+        self.unknown: set[str] = set()  # the paths of the fields that may have been renamed
+        self.missing: set[str] = set()
+        self.incompatible = False  # A changed declaration may explain why the data cannot be decoded.
+        self._visit(data, json.loads(declare_fields(shape)), origins, "")
+
+    def names(self) -> str:
+        unknown, missing = (", ".join(sorted(names)[:_MAX_NAMES]) for names in (self.unknown, self.missing))
+        return f"this code does not know the field {unknown}, and {missing} is missing"
+
+    def _visit(self, data: Any, declared: Any, origins: Sequence[Any], path: str) -> None:
+        if isinstance(declared, dict) and isinstance(data, dict):
+            self._visit_object(data, declared, origins, path)
+        elif isinstance(declared, list) and isinstance(data, dict | list):
+            nested = [o if o == _ANY else o[0] if isinstance(o, list) and o else None for o in origins]
+            for item in data.values() if isinstance(data, dict) else data:
+                self._visit(item, declared[0], nested, path)
+        elif origins[0] not in (None, _ANY, declared):
+            self.incompatible = True
+
+    def _visit_object(self, data: dict[str, Any], declared: dict[str, Any], origins: Sequence[Any], path: str) -> None:
+        absent = [key for key in declared if key != _ANY and key[1:] not in data]
+        for key in absent:
+            if key[0] == "!" and any(o == _ANY or (isinstance(o, dict) and key not in o) for o in origins):
+                self.incompatible = True
+        for name, item in data.items():
+            nested = [origin if origin == _ANY else _field_of(origin, name) for origin in origins]
+            if (child := _field_of(declared, name)) is not None:
+                self._visit(item, child, nested, f"{path}{name}.")
+                continue
+            index = next((i for i, origin in enumerate(nested) if origin is not None), None)
+            if index is None or _ANY in declared:
+                continue
+            self.incompatible |= index == 0 and nested[0] != _ANY
+            for other in (key[1:] for key in absent):
+                # The deployment that has removed the field must also have added the other one.
+                added = index == 0 or _field_of(origins[index - 1], other) is not None
+                if added and _field_of(origins[index], other) is None:
+                    self.unknown.add(path + name)
+                    self.missing.add(path + other)
+
+
+def _field_of(declaration: Any, name: str) -> Any:
+    return declaration.get(f"?{name}", declaration.get(f"!{name}")) if isinstance(declaration, dict) else None
