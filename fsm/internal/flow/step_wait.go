@@ -159,7 +159,7 @@ func awaitedText(n *def.Node) string {
 // awaitWebhook lets a new record wait for a delivery that fits its matches. One without
 // any waits for an update.
 func awaitWebhook(s *state.State, r *state.Run, t *state.Task) {
-	l, failure := state.SubscriptionOf(t.Input.Bytes())
+	l, failure := dispatch.SubscriptionOf(t.Input.Bytes())
 	switch {
 	case failure != "":
 		FailInline(s, r, t, types.TaskStatusFailedTerminal, failure)
