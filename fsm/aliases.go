@@ -1057,6 +1057,9 @@ type Problem = command.Problem
 // ProgressTask is [command.ProgressTask].
 type ProgressTask = command.ProgressTask
 
+// Program is [command.Program].
+type Program = command.Program
+
 // PromoteBuild is [command.PromoteBuild].
 type PromoteBuild = command.PromoteBuild
 
@@ -1173,6 +1176,9 @@ type RecordDenials = command.RecordDenials
 
 // RecordOperation is [command.RecordOperation].
 type RecordOperation = command.RecordOperation
+
+// RecordProgram is [command.RecordProgram].
+type RecordProgram = command.RecordProgram
 
 // ReencryptSecret is [command.ReencryptSecret].
 type ReencryptSecret = command.ReencryptSecret
@@ -2224,11 +2230,20 @@ const BuildRetention = deploy.BuildRetention
 // BuildUsage is [deploy.BuildUsage].
 type BuildUsage = deploy.BuildUsage
 
+// KindEntityType is [deploy.KindEntityType].
+const KindEntityType = deploy.KindEntityType
+
 // MaxBuilds is [deploy.MaxBuilds].
 const MaxBuilds = deploy.MaxBuilds
 
 // MaxEntityMethods is [deploy.MaxEntityMethods].
 const MaxEntityMethods = deploy.MaxEntityMethods
+
+// NameConflict is [deploy.NameConflict].
+type NameConflict = deploy.NameConflict
+
+// ProgramStatus is [deploy.ProgramStatus].
+type ProgramStatus = deploy.ProgramStatus
 
 // Expiry is [archive.Expiry].
 type Expiry = archive.Expiry

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
@@ -11,11 +12,29 @@ import (
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/sdk"
+	pawl "github.com/pawlhq/pawl/sdk"
 )
 
 // serveNames starts a worker whose steps return its build. A name of the form NAME.v1 is a function.
 func (d *desk) serveNames(build string, names ...string) {
+	d.cluster.Work(d.workerWith(build, names))
+	d.awaitQueues(build, names)
+}
+
+// serveAndStop runs a worker without a build until it is connected.
+func (d *desk) serveAndStop(names ...string) {
+	ctx, stop := context.WithCancel(d.t.Context())
+	var running sync.WaitGroup
+	running.Go(func() { _ = d.workerWith("", names).Run(ctx) })
+	d.awaitQueues("", names)
+	stop()
+	running.Wait()
+	testwait.Until(d.t, "the end of the worker", func() bool {
+		return !strings.Contains(inProcess(d.t.Context(), "worker", "list", "-o", "json").out, `"`+names[0]+`"`)
+	})
+}
+
+func (d *desk) workerWith(build string, names []string) *pawl.Worker {
 	w := pawl.NewWorker(d.cluster.Client, pawl.WithBuild(build))
 	for _, name := range names {
 		if function, ok := strings.CutSuffix(name, ".v1"); ok {
@@ -24,7 +43,10 @@ func (d *desk) serveNames(build string, names ...string) {
 			w.Add(pawl.NewStep(name, func(context.Context, struct{}) (string, error) { return "ran on [" + build + "]", nil }))
 		}
 	}
-	d.cluster.Work(w)
+	return w
+}
+
+func (d *desk) awaitQueues(build string, names []string) {
 	testwait.Until(d.t, "the worker", func() bool {
 		listed := inProcess(d.t.Context(), "worker", "list", "-o", "json").out
 		return !slices.ContainsFunc(names, func(name string) bool {
@@ -52,6 +74,45 @@ func TestPromotionLeavesTheWorkOfAnotherProgram(t *testing.T) {
 	d.want(cli.ExitRefused, "build promote shop/2", "report.v1", "--take")
 	d.want(0, "build promote shop/2 --take")
 	d.want(0, "execution start note --job --wait", "ran on [shop/2]")
+}
+
+func TestStoppedProgramKeepsItsNames(t *testing.T) {
+	seed.SkipIfShort(t)
+	d := newDesk(t)
+	d.serveAndStop("hire.v1", "report.v1", "note")
+	d.serveNames("shop/0", "buy.v1", "report.v1")
+	d.want(cli.ExitRefused, "build promote shop/0", "report.v1", "hire.v1", `application "shop"`, "--take")
+	d.serveNames("shop/1", "buy.v1")
+	d.want(0, "build promote shop/1")
+	d.serveNames("shop/2", "buy.v1", "report.v1")
+	d.want(cli.ExitRefused, "build promote shop/2", "report.v1", "--take")
+	d.serveNames("shop/3", "buy.v1", "note")
+	d.want(0, "build promote shop/3", "other workers keep", "the workers without a build", "pawl build promote shop/3 --take")
+	if out := inProcess(t.Context(), "doctor").out; !strings.Contains(strings.Join(strings.Fields(out), " "), `step "note" is declared by the workers without a build`) {
+		t.Errorf("got %s, want advice about the step note", out)
+	}
+	d.serveNames("", "hire.v1", "report.v1", "note")
+	d.want(0, "execution start note --job --wait", "ran on []")
+}
+
+func TestFirstBuildAdoptsItsStoppedWorkers(t *testing.T) {
+	seed.SkipIfShort(t)
+	d := newDesk(t)
+	d.serveAndStop("preorder.v1", "buy.v1", "note")
+	d.serveAndStop("buy.v1", "note")
+	d.serveNames("shop/1", "buy.v1", "note")
+	d.want(0, "build promote shop/1")
+	d.want(0, "execution start note --job --wait", "ran on [shop/1]")
+}
+
+func TestPromotionLeavesTheStepOfAStoppedPoller(t *testing.T) {
+	seed.SkipIfShort(t)
+	d := newDesk(t)
+	if _, err := d.cluster.Client.Tasks().Poll(t.Context(), &apiv1.PollTasksRequest{Worker: "mailer", Types: []string{"note"}}); err != nil {
+		t.Fatal(err)
+	}
+	d.serveNames("shop/1", "buy.v1", "note")
+	d.want(0, "build promote shop/1", `(such as "mailer")`) // Only a record has the name.
 }
 
 func TestFirstBuildThatOmitsACompensationKeepsTheOldWorkers(t *testing.T) {

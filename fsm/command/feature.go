@@ -119,3 +119,5 @@ var featureDomainDeclarations = &Feature{DomainsOwnDeclarations, "a registration
 
 // FeatureForwardOnly covers Rules06 and ResolveCall.
 var FeatureForwardOnly = &Feature{ForwardOnly, "forward-only functions are unavailable until all nodes are upgraded"}
+
+var featurePrograms = &Feature{RecordedOwners, "the programs of workers are recorded only after all nodes are upgraded"}

@@ -131,6 +131,7 @@ var Table = [...]Declaration{
 	181: {empty[PromoteBuild], FeatureBuilds, urgent, AddsMetadata, NoTasks, NotMasked, Audit{OfTarget, "build.promote"}},
 	182: {empty[DeleteBuild], FeatureBuilds, normal, NoGrowth, NoTasks, NotMasked, Audit{OfTarget, "build.delete"}},
 	183: {empty[SetBuildWaker], FeatureBuilds, urgent, NoGrowth, NoTasks, NotMasked, Audit{OfTarget, "build.wake"}},
+	184: {empty[RecordProgram], featurePrograms, normal, NoGrowth, NoTasks, NotMasked, notAudited},
 
 	190: {empty[StartReplay], FeatureBuilds, normal, StartsWork, NoTasks, NotMasked, notAudited},
 }

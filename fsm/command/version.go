@@ -179,3 +179,7 @@ const Repairs = Version18
 
 // ForwardOnly is the State version from which a function can follow Rules06.
 const ForwardOnly = Version19
+
+// RecordedOwners is the State version from which State records the programs without a build, a new call from outside
+// goes to the owner of its name, and a domain adds no trigger to the functions of others.
+const RecordedOwners = Version19

@@ -173,6 +173,7 @@ func (c *chaos) replaceBuild() {
 		}
 		return res
 	}
+	run(programWith("shop", "pinned.v1"))
 	run(buildWith("shop/1", "pinned.v1"))
 	run(&command.PromoteBuild{Build: "shop/1", Percent: 100})
 	id := run(&command.StartExecution{Name: "pinned"}).Exec

@@ -117,6 +117,7 @@ func everyCommand() []*command.Command {
 		&command.Command{Body: &command.FailTask{Task: task, Lease: 7, CodeMismatch: true, UnusableResult: true}},
 		&command.Command{Body: &command.ResolveParked{Action: command.CompleteParked, Step: "pay", Definition: "f", Exec: id, Ref: "pay", Result: []byte(`{}`), Reason: "paid"}},
 		&command.Command{Body: withRetries(buildWith("shop/1", "f.v1", "pay"), 1)}, &command.Command{Body: &command.PromoteBuild{Build: "shop/1", Percent: 5, Take: true}},
+		&command.Command{Body: &command.RecordProgram{Program: command.Program{Functions: []string{"f.v1"}, Steps: []string{"a"}, InDomain: true, Polls: true, Worker: "w1"}}},
 		&command.Command{Body: &command.DeleteBuild{Build: "shop/1"}}, &command.Command{Body: &command.SetBuildWaker{Build: "shop/1", Waker: command.BuildWaker{Sink: "webhook:shop", Max: 2}}},
 		&command.Command{Body: &command.StartExecution{Name: "f", Build: "shop/1"}},
 		&command.Command{Body: &command.StartExecution{Name: "f", Key: "k", KeyWasQuoted: true}},
@@ -315,7 +316,7 @@ func TestBytesOfRecordsAreForEver(t *testing.T) {
 	declared.must(checkpointOf(declared.mustPoll("pay"), 1, `{"page":1}`))
 	rows := map[store.TableID]int{}
 	for file, state := range map[string]*state.State{"records16_requests.golden": livedRequests(t), "records18_parked.golden": livedParkedCalls(t),
-		"records18_keys.golden": livedKeys(t), "records18_builds.golden": livedBuilds(t),
+		"records18_keys.golden": livedKeys(t), "records18_builds.golden": livedBuilds(t), "records19_programs.golden": livedPrograms(t),
 		"records.golden": lived(t).a, "records13.golden": f.a, "records14.golden": secrets.a, "records15.golden": declared.a,
 		"records16_entities.golden": livedEntities(t), "records16_calls.golden": livedCallOptions(t), "records17_tools.golden": livedTools(t)} {
 		var lines []string

@@ -11,23 +11,60 @@ import (
 	"github.com/pawlhq/pawl/fsm/internal/view"
 )
 
+func (w *twin) deployTriggers(domain, want string, triggers ...command.Trigger) {
+	w.t.Helper()
+	w.must(&command.RegisterFunction{Name: "f", Version: 1, Protocol: 2, Domain: domain})
+	c := declare(1, triggers...)
+	c.Domain = domain
+	w.must(c)
+	w.wantDocuments(want)
+}
+
 func TestDomainChangesOnlyItsOwnTriggers(t *testing.T) {
 	w := newTwin(t)
-	deploy := func(domain, want string, triggers ...command.Trigger) {
-		t.Helper()
-		w.must(&command.RegisterFunction{Name: "f", Version: 1, Protocol: 2, Domain: domain})
-		c := declare(1, triggers...)
-		c.Domain = domain
-		w.must(c)
-		w.wantDocuments(want)
+	w.a.Version, w.b.Version = command.Version18, command.Version18
+	w.deployTriggers("", "2", cronAt(2))
+	w.deployTriggers("laptop", "2")
+	w.deployTriggers("laptop", "2 webhook:a", cronAt(3), onEvent("webhook:a"))
+	w.deployTriggers("eu", "2 webhook:a")
+	w.deployTriggers("laptop", "2 webhook:b", onEvent("webhook:b"))
+	w.deployTriggers("", "2 webhook:b", cronAt(2), onEvent("webhook:b"))
+	w.deployTriggers("laptop", "2 webhook:b")
+}
+
+func TestDomainAddsNoTriggerToTheFunctionOfOthers(t *testing.T) {
+	w := newTwin(t)
+	w.deployTriggers("laptop", "webhook:a", onEvent("webhook:a"))
+	w.deployTriggers("eu", "webhook:a", cronAt(3))
+	w.deployTriggers("", "2", cronAt(2))
+	w.deployTriggers("laptop", "2", cronAt(2), onEvent("webhook:a"))
+}
+
+func TestDomainRemovesATriggerThatItAddedBeforeTheUpgrade(t *testing.T) {
+	w := newTwin(t)
+	w.a.Version, w.b.Version = command.Version18, command.Version18
+	w.deployTriggers("", "2", cronAt(2))
+	w.deployTriggers("laptop", "2 webhook:a", onEvent("webhook:a"))
+	w.a.Version, w.b.Version = command.Version19, command.Version19
+	w.deployTriggers("laptop", "2 webhook:a", onEvent("webhook:b"))
+	w.deployTriggers("laptop", "2")
+}
+
+func TestOnlyDomainTakesOverTheDeclarationsOfAnOlderSDK(t *testing.T) {
+	const old, next = `{"name":"a","retryCount":3}`, `{"name":"a","retryCount":0}`
+	for other, takesOver := range map[string]bool{"eu:": true, "": false, "us:": false} {
+		w := newTwin(t)
+		w.deployTriggers("", "2", cronAt(2))
+		w.must(&command.SetStepDefaults{Name: "a", Source: []byte(old)})
+		w.deployTriggers("eu", "2") // It has not served the function yet.
+		w.apply(&command.Entry{Seen: []command.Queue{"eu:f.v1", "eu:a", command.Queue(other + "f.v1"), command.Queue(other + "a")}})
+		w.deployTriggers("laptop", "2")
+		w.deployTriggers("eu", map[bool]string{true: "", false: "2"}[takesOver])
+		w.must(&command.SetStepDefaults{Name: "a", Source: []byte(next), Domain: "eu"})
+		if got := string(verify.RegisteredSource(w.a, state.DocumentTaskType, "a")); (got == next) != takesOver {
+			t.Errorf("with workers of %q, got the options %s", other, got)
+		}
 	}
-	deploy("", "2", cronAt(2))
-	deploy("laptop", "2")
-	deploy("laptop", "2 webhook:a", cronAt(3), onEvent("webhook:a"))
-	deploy("eu", "2 webhook:a")
-	deploy("laptop", "2 webhook:b", onEvent("webhook:b"))
-	deploy("", "2 webhook:b", cronAt(2), onEvent("webhook:b"))
-	deploy("laptop", "2 webhook:b")
 }
 
 func TestDomainChangesOnlyItsOwnStepDefaults(t *testing.T) {

@@ -229,16 +229,8 @@
       output: the other service did not run the step
 
 - kind: break
-  guide: Removes a function
-  change: The compensations of a function that no worker serves wait for a worker that serves only steps.
-  conflict: In 0.5.0, a worker of other functions may have a different step with the same name.
-  option: None. A worker that serves only the compensating step runs it.
-  failures:
-    - {programs: *services, test: test_a_refund_runs_after_its_function_was_retired, output: the refund did not run}
-
-- kind: break
   guide: Has only workers with a
-  change: A worker with a domain does not change step options and triggers that were registered without one.
+  change: A worker with a domain does not change step options and triggers that were registered without one, unless only its domain has served them.
   conflict: In 0.5.0, a laptop with a domain cannot overwrite the declarations of production.
   option: Call register() in each deployment.
   failures:
@@ -324,6 +316,27 @@
   corrects: The health check of services that correctly share a step failed with exit code 10.
   failures:
     - {programs: [0.5.0 manual/python/test_step_clash.py], test: test_a_name_clash_changes_the_exit_code, output: the clash is not a warning}
+
+- kind: accepted
+  guide: Promotes a build with a name of a stopped
+  change: A stopped program without a build keeps its names, as a connected one does.
+  corrects: The promotion took the jobs, starts and triggers of a service that was restarting.
+  failures:
+    - {programs: &owners [0.5.0 manual/python/test_owners.py], test: test_a_build_takes_the_step_of_a_stopped_worker, output: other workers keep}
+
+- kind: accepted
+  guide: Has a saga that calls the steps of
+  change: A new call from outside goes to the current build of the step's owner.
+  corrects: It went to any build that the saga had used, even after a rollback or in another application.
+  failures:
+    - {programs: *owners, test: test_a_saga_keeps_the_build_of_its_first_remote_call, output: the second call ran on}
+
+- kind: accepted
+  guide: Adds a trigger from a worker with a
+  change: A worker with a domain adds no trigger to a function from outside that domain.
+  corrects: The trigger of a laptop started executions on the workers of production.
+  failures:
+    - {programs: *owners, test: test_a_worker_with_a_domain_adds_a_trigger, output: the trigger was skipped}
 
 - kind: accepted
   guide: Uses `compensate --discard-earlier-rounds` after

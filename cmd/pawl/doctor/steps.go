@@ -38,3 +38,23 @@ func clashRisks(c *apiv1.StepClash) (risks []string) {
 	}
 	return risks
 }
+
+// nameConflicts reports the names that an application and another owner both declare. They too are only advice, because
+// programs may share a name deliberately.
+func (r *Report) nameConflicts(conflicts []*apiv1.NameConflict) {
+	for _, c := range conflicts {
+		what, fix := fmt.Sprintf("%s %q is declared by %s and by %s", c.Kind, c.Name, c.Owner, c.Other), "rename one of them"
+		switch c.Kind {
+		case "entity type":
+			what, fix = what+", so their methods change the same states", "unless that is intended, "+fix
+		case "step":
+			what += "; its jobs, JSON tasks and remote calls go only to the first"
+			if c.Build != "" {
+				fix += fmt.Sprintf(`, or transfer that work with "pawl build promote %s --take"`, c.Build)
+			}
+		default:
+			what += "; its new executions go only to the first"
+		}
+		r.Advice = append(r.Advice, Finding{Level: Advice, What: what, Fix: fix + ": docs/builds.md#owners"})
+	}
+}

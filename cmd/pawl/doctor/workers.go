@@ -35,6 +35,7 @@ func (r *Report) workers(ctx context.Context, n *node) (blocked map[string]bool)
 	}
 	r.silentWorkers(res.Workers, now)
 	r.stepClashes(res.Clashes)
+	r.nameConflicts(res.Conflicts)
 	blocked = map[string]bool{}
 	for _, w := range res.Workers {
 		r.stuckWorker(w)

@@ -66,6 +66,8 @@ func Begin(s *state.State, index uint64, e *command.Entry) {
 	expireUploads(s)
 	admin.ExpireOldSecrets(s)
 	deploy.ScheduleBuildCollection(s)
+	deploy.CollectPrograms(s)
+	dispatch.CheckSuccessors(s)
 	trigger.ExpireMessages(s, len(e.Commands))
 }
 

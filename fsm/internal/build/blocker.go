@@ -191,7 +191,7 @@ func (x *blockerSearch) compensations() {
 // keepsCompensationCode reports whether a compensation runs on a build that e keeps. A method always runs on a promoted build.
 func keepsCompensationCode(s *state.State, e *state.Execution, row *state.RecordedCompensation, u codeUse) bool {
 	if u.Step {
-		return routedStepOf(s, e, row) == "" || usedBuildWith(s, e, u.Name) != ""
+		return routedStepOf(s, e, row) == "" || buildOfCompensation(s, e, row, u.Name) != ""
 	}
 	f := CodeOf(s, e.Build()).Function(u.Name, u.version)
 	return f != nil && f.Entity == ""

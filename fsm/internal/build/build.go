@@ -71,6 +71,12 @@ func IsPromoted(s *state.State, name string) bool {
 	return name == a.Current || name == a.Canary
 }
 
+// PromotedBuildHas reports whether the current build or the canary of an application declares a function or step.
+func PromotedBuildHas(s *state.State, app string, n state.CodeName) bool {
+	a, _ := s.Applications.Get(app)
+	return CodeOf(s, a.Current).Has(n) || CodeOf(s, a.Canary).Has(n)
+}
+
 // HasReturnedToNoBuild reports whether workers without a build are current in the application of a build.
 func HasReturnedToNoBuild(s *state.State, name string) bool {
 	a, _ := s.Applications.Get(ApplicationOf(name))

@@ -1,6 +1,7 @@
 package build
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -72,7 +73,7 @@ func RetainForAttempt(s *state.State, e *state.Execution, t *state.Task) {
 		return
 	}
 	q, ok := s.Queues.Get(t.Queue)
-	if !ok || usedBuildWith(s, e, q.Limit) != "" {
+	if !ok || ownBuildWith(s, e, q.Limit) != "" || !s.Since(command.RecordedOwners) && usedBuildWith(s, e, q.Limit) != "" {
 		return
 	}
 	if app := s.OwnerOf(state.CodeName{Name: string(q.Name), Step: true}); app != "" {
@@ -82,12 +83,19 @@ func RetainForAttempt(s *state.State, e *state.Execution, t *state.Task) {
 	}
 }
 
-// RetainForCompensation makes e depend on the build that serves a newly recorded compensation. The next build may not
-// declare that step.
-func RetainForCompensation(s *state.State, e *state.Execution, row *state.RecordedCompensation) {
-	if s.HasBuilds() {
-		retainBuild(s, e, buildOfStep(s, e, routedStepOf(s, e, row)))
+// RetainForCompensation selects the build for a compensation that the task source is about to record, and makes e depend
+// on it, because the next build may not declare that step. It prefers the build that has run source.
+func RetainForCompensation(s *state.State, e *state.Execution, source *state.Task, row *state.RecordedCompensation) {
+	if !s.HasBuilds() {
+		return
 	}
+	step := routedStepOf(s, e, row)
+	build := buildOfStep(s, e, step)
+	if step != "" && s.Since(command.RecordedOwners) {
+		row.Build = cmp.Or(keptBuild(s, e, buildOfAttempt(s, source, s.NodeOf(e, source.Node).Queue()), step), build)
+		build = row.Build
+	}
+	retainBuild(s, e, build)
 }
 
 // retainBuild makes an execution that the caller may change depend on a build.

@@ -2,6 +2,7 @@ package build
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
@@ -10,8 +11,8 @@ import (
 )
 
 // A task goes to its execution's build if that declares it, and otherwise to the current build of the application that
-// owns its name. In the second case, the execution retains the build for as long as a retry or a compensation may follow.
-// A drained build therefore never receives more work.
+// owns its name. In the second case, the execution retains the build, which then runs the retries and the compensation
+// of that task. A drained build therefore never receives more work.
 
 // Route is OfTask for a task that is about to be queued. The caller may change e.
 func Route(s *state.State, e *state.Execution, t *state.Task, n *def.Node) string {
@@ -32,7 +33,63 @@ func OfTask(s *state.State, e *state.Execution, t *state.Task, n *def.Node) stri
 	if e.IsFunctionTask(t) || e.IsCall(t) && callerServes(s, e, t) {
 		return e.Build()
 	}
+	if s.Since(command.RecordedOwners) {
+		if build := buildOfEarlierWork(s, e, t, n.Queue()); build != "" {
+			return build
+		}
+	}
 	return buildOfStep(s, e, n.Queue())
+}
+
+// buildOfEarlierWork returns the build that e has retained for a retry or a compensation, or "".
+func buildOfEarlierWork(s *state.State, e *state.Execution, t *state.Task, step string) string {
+	if len(e.Pin().Retained) == 0 {
+		return ""
+	}
+	if t.Queue != 0 && (t.Retry > 0 || t.Polls > 0) {
+		return keptBuild(s, e, buildOfAttempt(s, t, step), step)
+	}
+	if previous, ok := s.Tasks.Get(types.TaskID{Exec: e.ID, Serial: t.RetriedOf}); ok && previous.Queue != 0 {
+		return keptBuild(s, e, buildOfAttempt(s, previous, step), step)
+	}
+	if row, ok := s.Compensations.Get(e.CompensationKey(state.RunningCompensation)); ok && e.IsCompensation(t) {
+		return buildOfCompensation(s, e, &row, step)
+	}
+	return ""
+}
+
+// buildOfAttempt returns the build in whose queue an attempt of a step was placed, or "" if the step has no owner.
+func buildOfAttempt(s *state.State, t *state.Task, step string) string {
+	if q, ok := s.Queues.Get(t.Queue); ok && q.Build != "" {
+		return q.Build
+	}
+	if app := s.OwnerOf(state.CodeName{Name: step, Step: true}); app != "" && t.Queue != 0 {
+		return NoBuildOf(app)
+	}
+	return ""
+}
+
+// buildOfCompensation returns the build that e keeps for a recorded compensation, or "".
+func buildOfCompensation(s *state.State, e *state.Execution, row *state.RecordedCompensation, step string) string {
+	if row.Build == "" { // The step had no owner, or the row is older than RecordedOwners.
+		return usedBuildWith(s, e, step)
+	}
+	return keptBuild(s, e, row.Build, step)
+}
+
+// keptBuild returns the build of e that continues the work of the build used, or "". That is another build of the same
+// application if an operator has moved e.
+func keptBuild(s *state.State, e *state.Execution, used, step string) string {
+	if own := ownBuildWith(s, e, step); own != "" {
+		return own
+	}
+	kept := ""
+	for _, build := range e.Pin().Retained {
+		if (build == used || kept == "" && ApplicationOf(build) == ApplicationOf(used)) && declaresStep(s, build, step) {
+			kept = build
+		}
+	}
+	return kept
 }
 
 // callerServes reports whether the program that has made a call also serves its step.
@@ -51,14 +108,19 @@ func wasOfferedLocally(s *state.State, e *state.Execution, call uint32) bool {
 	return f.Call.OfferedLocally || made && t.Local
 }
 
+// buildOfStep returns the build for a new task of a step, or "". If the owner has removed the step, a build of that owner
+// which e still retains finishes the execution.
 func buildOfStep(s *state.State, e *state.Execution, name string) string {
-	if build := usedBuildWith(s, e, name); build != "" {
-		return build
-	}
 	n := state.CodeName{Name: name, Step: true}
 	o, owned := s.Owners.Get(n)
-	if !owned {
+	used := usedBuildWith(s, e, name)
+	switch {
+	case used != "" && (!s.Since(command.RecordedOwners) || used == OfExecution(s, e)):
+		return used
+	case !owned && (used == "" || PromotedBuildHas(s, ApplicationOf(used), n)):
 		return ""
+	case !owned:
+		return used
 	}
 	if base := baseBuild(s, n, o); declaresStep(s, base, name) {
 		return base
@@ -67,17 +129,32 @@ func buildOfStep(s *state.State, e *state.Execution, name string) string {
 	return a.Canary
 }
 
-// usedBuildWith returns the build of e that serves a step, or "". The steps of a deleted build are unknown, so they wait for it.
-func usedBuildWith(s *state.State, e *state.Execution, step string) string {
+// ownBuildWith returns the own build of e if that serves a step, or "". The steps of a deleted build are unknown, so they
+// wait for it.
+func ownBuildWith(s *state.State, e *state.Execution, step string) string {
 	if own := OfExecution(s, e); declaresStep(s, own, step) || isDeletedBuild(s, own) {
 		return own
 	}
+	return ""
+}
+
+// usedBuildWith returns the first build of e that serves a step, or "". It skips a retained build whose step is private.
+func usedBuildWith(s *state.State, e *state.Execution, step string) string {
+	if own := ownBuildWith(s, e, step); own != "" {
+		return own
+	}
 	for _, build := range e.Pin().Retained {
-		if declaresStep(s, build, step) {
+		if declaresStep(s, build, step) && !isPrivate(s, build, step) {
 			return build
 		}
 	}
 	return ""
+}
+
+func isPrivate(s *state.State, build, step string) bool {
+	b, _ := s.Builds.Get(build)
+	_, found := slices.BinarySearch(b.Private, step)
+	return found
 }
 
 // QueueInDomain returns the queue of a step with an explicit domain, and its build if that serves the step in domains.

@@ -9,6 +9,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/internal/flow"
 	"github.com/pawlhq/pawl/fsm/internal/function"
 	"github.com/pawlhq/pawl/fsm/internal/state"
+	"github.com/pawlhq/pawl/fsm/internal/trigger"
 	"github.com/pawlhq/pawl/fsm/types"
 )
 
@@ -65,7 +66,7 @@ func recordPromotedFields(s *state.State, c *command.PromoteBuild) {
 // client, which may have any code, unless no worker has registered the function yet.
 func recordPlainFields(s *state.State, c *command.RegisterFunction) {
 	d, ok := build.LookupDefinition(s, c.Name, c.Version)
-	if !ok || definitionIsOutside(d, c.Domain) || !isFromWorker(c) && !d.Unclaimed {
+	if !ok || trigger.DefinitionIsOutside(d, c.Domain) || !isFromWorker(c) && !d.Unclaimed {
 		return
 	}
 	build.RecordStateVersion(s, "", c)

@@ -26,9 +26,10 @@ func PromoteBuild(s *state.State, c *command.PromoteBuild) (command.Result, *com
 	case c.Percent == 0 && c.Build != before.Canary:
 		return command.Result{Repeated: true}, nil
 	case c.Percent > 0:
-		if rej := command.FirstRejection(addDefinitions(s, c.Build, build.CodeOf(s, c.Build).Functions), claimNames(s, c, before)); rej != nil {
+		if rej := command.FirstRejection(addDefinitions(s, c.Build, build.CodeOf(s, c.Build).Functions), refuseSharedEntity(s, c, before), claimNames(s, c, before)); rej != nil {
 			return command.Result{}, rej
 		}
+		recordPrivateSteps(s, c.Build)
 	}
 	if len(c.Omitted) > 0 {
 		build.Update(s, build.NoBuildOf(app), func(b *state.Build) { b.Omitted = slices.Clone(c.Omitted) })
@@ -63,17 +64,11 @@ func setShares(s *state.State, c *command.PromoteBuild, before state.Application
 	return a
 }
 
-// PromotedBuildHas reports whether the current build or the canary of an application declares a function or step.
-func PromotedBuildHas(s *state.State, app string, n state.CodeName) bool {
-	a, _ := s.Applications.Get(app)
-	return build.CodeOf(s, a.Current).Has(n) || build.CodeOf(s, a.Canary).Has(n)
-}
-
 // IsForeignStep reports whether a promotion leaves a step's outside callers with another program. Later promotions
 // keep that decision, even if the other program has no worker at that moment.
 func IsForeignStep(s *state.State, c *command.PromoteBuild, n state.CodeName) bool {
 	app, owner := build.ApplicationOf(c.Build), s.OwnerOf(n)
-	return n.Step && !c.Take && owner != app && (owner != "" || slices.Contains(c.Foreign, n.Name) || PromotedBuildHas(s, app, n))
+	return n.Step && !c.Take && owner != app && (owner != "" || slices.Contains(c.Foreign, n.Name) || build.PromotedBuildHas(s, app, n))
 }
 
 // claimNames makes the application the owner of a build's names. Two applications may have a step with the same name,
@@ -85,7 +80,7 @@ func claimNames(s *state.State, c *command.PromoteBuild, before state.Applicatio
 		switch {
 		case IsForeignStep(s, c, n):
 			continue
-		case o.Application == app, !PromotedBuildHas(s, o.Application, n), c.Take && full:
+		case o.Application == app, !build.PromotedBuildHas(s, o.Application, n), c.Take && full:
 		case c.Take, c.Build == before.Current:
 			continue
 		default:
@@ -98,6 +93,20 @@ func claimNames(s *state.State, c *command.PromoteBuild, before state.Applicatio
 		s.Owners.Put(n, o)
 	}
 	return nil
+}
+
+// recordPrivateSteps notes the steps of a promoted build that its application does not own.
+func recordPrivateSteps(s *state.State, name string) {
+	if !s.Since(command.RecordedOwners) {
+		return
+	}
+	var private []string
+	for _, x := range build.CodeOf(s, name).Steps {
+		if s.OwnerOf(state.CodeName{Name: x.Name, Step: true}) != build.ApplicationOf(name) {
+			private = append(private, x.Name)
+		}
+	}
+	build.Update(s, name, func(b *state.Build) { b.Private = private })
 }
 
 // plainDeclaration returns a function as the workers without a build have registered it. Its version is 0 if they have not.
@@ -137,7 +146,7 @@ func updateOwnedNames(s *state.State, app string, full bool) *command.Rejection 
 	for _, n := range names {
 		o, _ := s.Owners.Get(n)
 		_, defined := build.LookupDefinition(s, n.Name, 0)
-		if !PromotedBuildHas(s, app, n) && (o.Baseline == nil || command.IsNoBuild(a.Current) || !defined) {
+		if !build.PromotedBuildHas(s, app, n) && (o.Baseline == nil || command.IsNoBuild(a.Current) || !defined) {
 			s.Owners.Drop(n)
 		}
 		if !n.Step {

@@ -19,7 +19,7 @@ import (
 // registerSettings applies the settings of a registration without a build.
 func registerSettings(s *state.State, c *command.RegisterFunction) *command.Rejection {
 	switch d, _ := build.LookupDefinition(s, c.Name, c.Version); {
-	case isFromWorker(c) && s.ManagingBuild(c.Name) == "" && !definitionIsOutside(d, c.Domain):
+	case isFromWorker(c) && s.ManagingBuild(c.Name) == "" && !trigger.DefinitionIsOutside(d, c.Domain):
 		return replaceDeclared(s, c)
 	default:
 		return addDeclared(s, c, d.Unclaimed && d.AddedBy == "")

@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
@@ -11,13 +12,14 @@ import (
 )
 
 // Definitions, triggers and step defaults record the domain of the worker that registered them. A worker with a domain
-// may add declarations, but changes only those of its domain. A worker without a domain may change all of them, and
-// takes them over. Declarations from before DomainsOwnDeclarations have no domain.
+// changes only those of its domain, and adds no trigger to the function of others. A worker without a domain may change
+// all of them, and takes them over. Older SDKs send no domain, so a domain also takes over the declarations of a name that
+// no other worker has served.
 
 // RestrictToDomain implements View.RestrictToDomain.
 func RestrictToDomain(s *state.State, c *command.RegisterFunction) (allowed *command.RegisterFunction, skipped []string) {
 	d, ok := build.LookupDefinition(s, c.Name, c.Version)
-	if !ok || c.Domain == "" || VersionOutsideDomain(s, c.Name, c.Domain) == 0 {
+	if !ok || c.Domain == "" || trigger.VersionOutsideDomain(s, c.Name, c.Domain) == 0 {
 		return c, nil
 	}
 	allowed = new(*c)
@@ -25,15 +27,15 @@ func RestrictToDomain(s *state.State, c *command.RegisterFunction) (allowed *com
 	if d.ToolDiffers(c.Tool) {
 		skipped = append(skipped, command.Join("the tool of function ", command.Quote(c.Name)))
 	}
-	if definitionIsOutside(d, c.Domain) && d.Strict != c.Strict {
+	if trigger.DefinitionIsOutside(d, c.Domain) && d.Strict != c.Strict {
 		allowed.Strict, skipped = d.Strict, append(skipped, command.Join("the option strict of function ", command.Quote(c.Name)))
 	}
-	if definitionIsOutside(d, c.Domain) && c.Settings != nil && !c.Settings.EqualExceptMasks(d.Declared) {
+	if trigger.DefinitionIsOutside(d, c.Domain) && c.Settings != nil && !c.Settings.EqualExceptMasks(d.Declared) {
 		skipped = append(skipped, command.Join("the settings of function ", command.Quote(c.Name)))
 	}
 	for _, p := range s.RequestPlans(c.Name) {
 		old, _ := build.LookupDefinition(s, p.Name, p.Version)
-		if definitionIsOutside(old, c.Domain) && keepRequest(allowed, old, p) {
+		if trigger.DefinitionIsOutside(old, c.Domain) && keepRequest(allowed, old, p) {
 			skipped = append(skipped, command.Join("request ", command.Quote(p.Name)))
 		}
 	}
@@ -50,16 +52,6 @@ func keepRequest(c *command.RegisterFunction, old *state.Definition, p *def.Plan
 	differs = r.Starts != p.RequestStarts || old.ToolDiffers(r.Tool)
 	r.Starts, r.Tool = p.RequestStarts, nil
 	return differs
-}
-
-// VersionOutsideDomain implements View.VersionOutsideDomain.
-func VersionOutsideDomain(s *state.State, function, domain string) int32 {
-	for p := range s.FunctionVersions(function, state.MaxScannedVersions) {
-		if d, _ := build.LookupDefinition(s, function, p.Version); definitionIsOutside(d, domain) {
-			return p.Version
-		}
-	}
-	return 0
 }
 
 func claimDefinition(s *state.State, c *command.RegisterFunction, name string, version int32) {
@@ -79,7 +71,7 @@ func SkipsStepDefaults(s *state.State, c *command.SetStepDefaults) bool {
 	case c.Domain == "" || string(r.Source.Given()) == string(c.Source):
 		return false
 	case r.Source.Size() > 0:
-		return r.InCode && trigger.IsOutsideDomain(c.Domain, r.Domain)
+		return r.InCode && trigger.IsOutsideDomain(c.Domain, r.Domain) && (r.Domain != "" || !isOnlyDomain(s, c.Domain, state.CodeName{Name: c.Name, Step: true}))
 	}
 	_, used := s.FindQueue(command.Queue(c.Name))
 	return used
@@ -103,6 +95,50 @@ func claimDeclarations(s *state.State, c *command.RegisterFunction) {
 	}
 }
 
-func definitionIsOutside(d *state.Definition, domain string) bool {
-	return domain != "" && d.AddedBy != "" || !d.Unclaimed && trigger.IsOutsideDomain(domain, d.Domain)
+// isOnlyDomain reports whether the workers of a domain have served a name, and State knows of no other worker that has.
+func isOnlyDomain(s *state.State, domain string, n state.CodeName) (served bool) {
+	if domain == "" || !s.Since(command.RecordedOwners) || s.OwnerOf(n) != "" {
+		return false
+	}
+	for _, p := range s.Programs.All() {
+		if !p.InDomain && build.ProgramHas(&p.Program, n) {
+			return false
+		}
+	}
+	for _, q := range s.Queues.All() {
+		name, polled := string(q.Name), q.Seen != 0 || q.Polled != 0
+		if !n.Step {
+			name = build.FunctionName(name)
+		}
+		switch {
+		case name == command.Join(domain, ":", n.Name):
+			served = served || polled
+		case name == n.Name && (polled || n.Step), polled && strings.HasSuffix(name, command.Join(":", n.Name)):
+			return false
+		}
+	}
+	return served
+}
+
+// claimForOnlyDomain gives a domain the declarations of a function that have none, if only its workers have served it.
+func claimForOnlyDomain(s *state.State, c *command.RegisterFunction) {
+	if c.Protocol == 0 || trigger.VersionOutsideDomain(s, c.Name, c.Domain) == 0 {
+		return
+	}
+	if s.Spend(s.Queues.Len() / state.TasksReadPerUnit); !isOnlyDomain(s, c.Domain, state.CodeName{Name: c.Name}) {
+		return
+	}
+	for _, p := range append(slices.Collect(s.FunctionVersions(c.Name, state.MaxScannedVersions)), s.RequestPlans(c.Name)...) {
+		if d, _ := build.LookupDefinition(s, p.Name, p.Version); d.Domain == "" && d.AddedBy == "" {
+			s.Definitions.Mut(d).Domain = c.Domain
+			refreshHints(s, p.Name)
+		}
+	}
+	for _, t := range trigger.Declarations(s, c.Name) {
+		k := state.TriggerKey{Function: c.Name, Name: t.Name, Kind: t.Kind}
+		if row, _ := s.Triggers.Get(k); row.Domain == "" {
+			row.Domain = c.Domain
+			s.Triggers.Put(k, row)
+		}
+	}
 }

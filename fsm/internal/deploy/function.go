@@ -16,6 +16,7 @@ func RegisterFunction(s *state.State, c *command.RegisterFunction) (command.Resu
 	if rej != nil {
 		return command.Result{}, rej
 	}
+	claimForOnlyDomain(s, c)
 	if rej := registerSettings(s, c); rej != nil {
 		return command.Result{}, rej
 	}
@@ -76,7 +77,7 @@ func notePlainRegistration(s *state.State, c *command.RegisterFunction) {
 		s.Definitions.Mut(d).AddedBy = ""
 	}
 	n := state.CodeName{Name: c.Name}
-	if o, ok := s.Owners.Get(n); ok && !PromotedBuildHas(s, o.Application, n) && c.Version > o.Baseline.Version {
+	if o, ok := s.Owners.Get(n); ok && !build.PromotedBuildHas(s, o.Application, n) && c.Version > o.Baseline.Version {
 		changed = s.Owners.Drop(n)
 	}
 	if changed {
@@ -113,7 +114,7 @@ func registerStrictness(s *state.State, c *command.RegisterFunction) {
 // select the forward-only rules only until a worker has registered the function.
 func registerRules(s *state.State, c *command.RegisterFunction) {
 	d, ok := build.LookupDefinition(s, c.Name, c.Version)
-	if ok && d.ForwardOnly != c.ForwardOnly && !definitionIsOutside(d, c.Domain) && (isFromWorker(c) || d.Unclaimed && c.ForwardOnly) {
+	if ok && d.ForwardOnly != c.ForwardOnly && !trigger.DefinitionIsOutside(d, c.Domain) && (isFromWorker(c) || d.Unclaimed && c.ForwardOnly) {
 		s.Definitions.Mut(d).ForwardOnly = c.ForwardOnly
 	}
 }

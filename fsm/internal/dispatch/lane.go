@@ -45,6 +45,9 @@ func enterLane(s *state.State, q *state.Queue, t *state.Task) {
 		if fn, ok := s.FunctionTask(s.ExecOf(t)); ok {
 			q.Lanes[i].FunctionQueue = fn.Queue
 		}
+		if q.Lanes[i].Ready == 0 {
+			q.Lanes[i].Successor = successorOf(s, q, &q.Lanes[i])
+		}
 	}
 	q.Lanes[i].Ready++
 	t.Lane = q.Lanes[i].N

@@ -136,7 +136,7 @@ func isLanePolled(s *state.State, q *state.Queue, l *state.Lane) bool {
 	if l.Caller == 0 {
 		return q.Polled != 0 && s.Now-q.Polled < PollLifetime
 	}
-	return slices.ContainsFunc(q.CallerPolls, func(p state.CallerPoll) bool { return p.Caller == l.Caller && s.Now-p.At < PollLifetime })
+	return slices.ContainsFunc(q.CallerPolls, func(p state.CallerPoll) bool { return p.Caller == l.ServedBy() && s.Now-p.At < PollLifetime })
 }
 
 // PauseQueue stops the dispatch of tasks from a queue and from its versions in all builds.

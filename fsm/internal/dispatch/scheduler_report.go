@@ -34,7 +34,7 @@ func readyByCaller(s *state.State, q *state.Queue) (list []command.CallerReady) 
 		if l.Caller == 0 {
 			continue
 		}
-		r := command.CallerReady{Caller: l.Caller}
+		r := command.CallerReady{Caller: l.ServedBy()}
 		if k, ok := FirstOfLane(s, q, l); ok && !q.Paused {
 			r.Ready, r.First = leasableInLane(s, q, &l), k.Rank
 			r.Begun = min(r.Ready, int(l.Ready-l.Keyed), maxBegunScan) // A function has begun before it makes a call.

@@ -94,7 +94,7 @@ func CallsSharingKey(s *state.State, f *state.Fragment) []*state.Fragment {
 // AddCallCompensation records a compensation with the input of t, and links the call of t to it. The row has the full
 // input, because it may outlive the shared arguments.
 func AddCallCompensation(s *state.State, e *state.Execution, t *state.Task, call state.CompensationCall) {
-	number := addCompensation(s, e, state.RecordedCompensation{Ref: t.Ref, Input: s.FullInput(e.ID, t.Input), Call: call})
+	number := addCompensation(s, e, t, state.RecordedCompensation{Ref: t.Ref, Input: s.FullInput(e.ID, t.Input), Call: call})
 	s.Fragments.Mut(s.CallOf(t)).Call.Row = number
 }
 

@@ -64,18 +64,18 @@ func recordCompensation(s *state.State, e *state.Execution, t *state.Task) {
 			row.CacheName, row.CacheKey = k.Name, k.Key
 		}
 	}
-	rare.Compensation = addCompensation(s, e, row)
+	rare.Compensation = addCompensation(s, e, t, row)
 	s.Tasks.Mut(t).Rare = &rare
 }
 
 // addCompensation adds the newest row of an execution, and returns its number.
-func addCompensation(s *state.State, e *state.Execution, row state.RecordedCompensation) uint32 {
+func addCompensation(s *state.State, e *state.Execution, source *state.Task, row state.RecordedCompensation) uint32 {
+	build.RetainForCompensation(s, e, source, &row)
 	x := e.MutSaga()
 	x.Last, x.Bytes = x.Last+1, x.Bytes+row.Size()
 	e.Bulky = e.Bulky || row.Size() > state.LargePayload
 	s.Compensations.Put(state.CompensationKey{Exec: e.ID, Serial: x.Last}, row)
 	s.Spend(1 + int(row.Size())/state.PayloadUnit)
-	build.RetainForCompensation(s, e, &row)
 	return x.Last
 }
 

@@ -22,6 +22,7 @@ type Build struct {
 	HasOutsideCalls      bool                  // it has received a task from outside its application
 	Omitted              []string              // for NoBuild, the most recent command.PromoteBuild.Omitted that was not empty
 	StateVersions        []command.TypeVersion // never changed in place
+	Private              []string              // its steps that had another owner at its most recent promotion, sorted
 }
 
 func buildFields(f *store.Codec, name *string, b *Build) {
@@ -38,6 +39,7 @@ func buildFields(f *store.Codec, name *string, b *Build) {
 	b.Recent.fieldsFrom(f, 20)
 	store.List(f, 300, &b.StateVersions, (*command.TypeVersion).Fields)
 	f.Flag(310, &b.HasOutsideCalls)
+	store.Each(f, 330, &b.Private, store.Str)
 }
 
 // BuildOutcomes counts the functions and jobs that have ended on a build. A retried execution counts each time.
@@ -190,6 +192,22 @@ func nameOwnerFields(f *store.Codec, n *CodeName, o *NameOwner) {
 	f.Flag(2, &n.Step)
 	store.Str(f, 3, &o.Application)
 	store.Optional(f, 4, &o.Baseline, (*command.BuildFunction).DeclaredFields)
+}
+
+// RecordedProgram is a program whose workers have connected without a build. It is never changed in place.
+type RecordedProgram struct {
+	command.Program
+	// First and Last are the log indexes at which it was added and last known to have a worker. Seen is the time of its last record.
+	First, Last uint64
+	Seen        types.Millis
+}
+
+func programFields(f *store.Codec, id *uint64, p *RecordedProgram) {
+	store.Num(f, 1, id)
+	f.Message(2, p.Program.Fields)
+	store.Num(f, 3, &p.First)
+	store.Num(f, 4, &p.Last)
+	store.Signed(f, 5, &p.Seen)
 }
 
 // OwnerOf returns the application that owns a name, or "".

@@ -24,6 +24,7 @@ type RecordedCompensation struct {
 	Orphan              orphanState
 	Round               RoundOutcome
 	Number              uint32 // the number that it had before it started, or 0; see flow.CompensationNumber
+	Build               string // the build that served its step when it was recorded, or ""
 }
 
 // CompensationKey orders the compensations of an execution by the time at which they were recorded.
@@ -44,6 +45,7 @@ func compensationFields(f *store.Codec, k *CompensationKey, c *RecordedCompensat
 	store.Num(f, 24, &c.Orphan)
 	store.Num(f, 26, &c.Round)
 	store.Num(f, 27, &c.Number)
+	store.Str(f, 330, &c.Build)
 }
 
 // Size returns the bytes of the compensation's step and input.

@@ -146,7 +146,12 @@ type Lane struct {
 	// Caller is set for own steps. FunctionQueue is the queue of the function that has added the newest one.
 	Caller        command.CallerID
 	FunctionQueue QueueID
+	// Successor is set if the program of Caller was replaced. It is a function that the old and the new program both serve.
+	Successor command.CallerID
 }
+
+// ServedBy returns the function that a worker must serve to run the lane's tasks, or 0 if any worker may run them.
+func (l *Lane) ServedBy() command.CallerID { return cmp.Or(l.Successor, l.Caller) }
 
 func (l *Lane) fields(f *store.Codec) {
 	store.Num(f, 1, &l.N)
@@ -157,6 +162,7 @@ func (l *Lane) fields(f *store.Codec) {
 	store.Num(f, 6, &l.Clock)
 	store.Num(f, 7, &l.Caller)
 	store.Num(f, 8, &l.FunctionQueue)
+	store.Num(f, 9, &l.Successor)
 }
 
 // Lane returns the lane with a number, which must exist.
@@ -179,12 +185,12 @@ func (q *Queue) HasLane(name string) bool {
 	return false
 }
 
-// LaneCaller returns the caller of a ready task's lane.
+// LaneCaller returns Lane.ServedBy for the lane of a ready task.
 func (q *Queue) LaneCaller(t *Task) command.CallerID {
 	if t.Lane == 0 {
 		return 0
 	}
-	return q.Lane(t.Lane).Caller
+	return q.Lane(t.Lane).ServedBy()
 }
 
 // CallerPoll is the time of the latest command.Poll for one caller.

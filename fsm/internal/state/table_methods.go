@@ -2152,6 +2152,49 @@ func (t *ownerTable) scan(r table.Range, k CodeName, yield func(CodeName, NameOw
 }
 
 // Len returns the number of rows.
+func (t *programTable) Len() int { return table.Len(&t.Tree) }
+
+// Get returns the value of a key, and whether there is one.
+func (t *programTable) Get(k uint64) (RecordedProgram, bool) { return table.Get(&t.Tree, k) }
+
+// Has reports whether a key exists.
+func (t *programTable) Has(k uint64) bool { return table.Has(&t.Tree, k) }
+
+// Rank returns the number of keys before k.
+func (t *programTable) Rank(k uint64) int { return table.Rank(&t.Tree, k) }
+
+// Min returns the first row, and whether there is one.
+func (t *programTable) Min() (uint64, RecordedProgram, bool) { return table.Min(&t.Tree) }
+
+// Max returns the last row, and whether there is one.
+func (t *programTable) Max() (uint64, RecordedProgram, bool) { return table.Max(&t.Tree) }
+
+// All yields all rows in ascending order. The loop must not change the table.
+func (t *programTable) All() iter.Seq2[uint64, RecordedProgram] {
+	return func(yield func(uint64, RecordedProgram) bool) { t.scan(table.RangeAll, *new(uint64), yield) }
+}
+
+// From is like All, but starts at k.
+func (t *programTable) From(k uint64) iter.Seq2[uint64, RecordedProgram] {
+	return func(yield func(uint64, RecordedProgram) bool) { t.scan(table.RangeFrom, k, yield) }
+}
+
+// Backward is like All, in descending order.
+func (t *programTable) Backward() iter.Seq2[uint64, RecordedProgram] {
+	return func(yield func(uint64, RecordedProgram) bool) { t.scan(table.RangeBackward, *new(uint64), yield) }
+}
+
+// Before is like All for the keys before k, in descending order.
+func (t *programTable) Before(k uint64) iter.Seq2[uint64, RecordedProgram] {
+	return func(yield func(uint64, RecordedProgram) bool) { t.scan(table.RangeBefore, k, yield) }
+}
+
+//go:noinline
+func (t *programTable) scan(r table.Range, k uint64, yield func(uint64, RecordedProgram) bool) {
+	table.Scan(&t.Tree, r, k, yield)
+}
+
+// Len returns the number of rows.
 func (t *pageTable) Len() int { return store.CountRecords(t.Records) }
 
 // Get returns the value of a key, and whether there is one.

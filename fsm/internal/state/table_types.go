@@ -125,6 +125,9 @@ type (
 	ownerTable     struct {
 		*store.Rows[CodeName, NameOwner]
 	}
+	programTable struct {
+		*store.Rows[uint64, RecordedProgram]
+	}
 	pageTable struct {
 		*store.Records[PageKey, StreamPage, *StreamPage]
 	}

@@ -223,6 +223,7 @@ type buildTables struct {
 	Builds       buildTable
 	BuildCode    buildCodeTable // separate from Builds, so that a counter does not rehash it
 	Owners       ownerTable
+	Programs     programTable   // by command.Program.ID
 	BuildWork    buildWorkTable // the open executions that depend on each build
 }
 
@@ -232,6 +233,7 @@ func (t *buildTables) enterBuilds(set *store.Set) {
 	store.AddRows(set, 104, &t.BuildCode.Rows, cmp.Compare, BuildCodeFields)
 	store.AddRows(set, 105, &t.Owners.Rows, compareCodeName, nameOwnerFields)
 	store.AddRows(set, 106, &t.BuildWork.Rows, compareBuildWork, buildWorkFields)
+	store.AddRows(set, 107, &t.Programs.Rows, cmp.Compare, programFields)
 }
 
 // entityTables holds the tables of entities.

@@ -26,7 +26,7 @@ type TriggerPlan struct {
 	// Kinds and Names identify the triggers that differ from the stored declarations.
 	Kinds command.TriggerKinds
 	Names []string
-	// Skipped lists the triggers that also differ, but were declared from outside the command's domain.
+	// Skipped lists the triggers that also differ, but that the command's domain may not change or add.
 	Skipped []string
 
 	Changes []triggerChange
@@ -59,7 +59,7 @@ func PlanChanges(s *state.State, c *command.SetTriggers) (plan TriggerPlan) {
 			plan.Changes = append(plan.Changes, change)
 		}
 	}
-	restrictTriggers(s, &plan, c.Domain)
+	restrictTriggers(s, &plan, c.Function, c.Domain)
 	for _, change := range plan.Changes {
 		plan.Kinds, plan.Names = plan.Kinds|change.key.Kind, append(plan.Names, change.key.Name)
 	}
@@ -156,9 +156,11 @@ func DropOrphaned(s *state.State, function string) *command.Rejection {
 }
 
 // restrictTriggers moves the changes that a domain may not make to plan.Skipped, and records the domain in the others.
-func restrictTriggers(s *state.State, plan *TriggerPlan, domain string) {
+// A trigger starts executions without a domain, so a domain may only remove its triggers from the function of others.
+func restrictTriggers(s *state.State, plan *TriggerPlan, function, domain string) {
+	onlyRemoves := s.Since(command.RecordedOwners) && VersionOutsideDomain(s, function, domain) != 0
 	for _, c := range plan.Changes {
-		if old, known := s.Triggers.Get(c.key); known && IsOutsideDomain(domain, old.Domain) {
+		if old, known := s.Triggers.Get(c.key); known && IsOutsideDomain(domain, old.Domain) || onlyRemoves && c.row != nil && !c.row.Removed {
 			plan.Skipped = SortedUnion(plan.Skipped, []string{c.key.Name})
 		} else if c.row != nil {
 			c.row.Domain = domain
@@ -217,3 +219,18 @@ func SortedUnion(a, b []string) []string {
 
 // IsOutsideDomain reports whether a worker of a domain must not change a declaration of the domain owner.
 func IsOutsideDomain(worker, owner string) bool { return worker != "" && worker != owner }
+
+// VersionOutsideDomain implements View.VersionOutsideDomain.
+func VersionOutsideDomain(s *state.State, function, domain string) int32 {
+	for p := range s.FunctionVersions(function, state.MaxScannedVersions) {
+		if d, _ := build.LookupDefinition(s, function, p.Version); DefinitionIsOutside(d, domain) {
+			return p.Version
+		}
+	}
+	return 0
+}
+
+// DefinitionIsOutside reports whether a worker of a domain must not change a definition.
+func DefinitionIsOutside(d *state.Definition, domain string) bool {
+	return domain != "" && d.AddedBy != "" || !d.Unclaimed && IsOutsideDomain(domain, d.Domain)
+}

@@ -5,7 +5,6 @@ import (
 
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/internal/build"
-	"github.com/pawlhq/pawl/fsm/internal/deploy"
 	"github.com/pawlhq/pawl/fsm/internal/state"
 )
 
@@ -45,8 +44,13 @@ func verifyBuilds(s *state.State) error {
 		}
 	}
 	for n, o := range s.Owners.All() {
-		if !s.Applications.Has(o.Application) || o.Baseline == nil && !deploy.PromotedBuildHas(s, o.Application, n) {
+		if !s.Applications.Has(o.Application) || o.Baseline == nil && !build.PromotedBuildHas(s, o.Application, n) {
 			return state.InvariantError(n.Kind(), " ", n.Name, ": no promoted build of its owner declares it")
+		}
+	}
+	for id, p := range s.Programs.All() {
+		if id != p.ID() || p.First > p.Last {
+			return state.InvariantError("program of worker ", p.Worker, ": has a wrong key, or was seen before it was added")
 		}
 	}
 	return verifyBuildQueues(s)

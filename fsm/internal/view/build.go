@@ -132,14 +132,31 @@ func (v View) OmittedQueues(app string) []string {
 	return slices.Clone(b.Omitted)
 }
 
-// ForeignSteps returns the steps whose outside callers a promotion would leave with another program.
-func (v View) ForeignSteps(c *command.PromoteBuild) (steps []string) {
-	for _, n := range build.CodeOf(StateOf(v), c.Build).Names() {
-		if deploy.IsForeignStep(StateOf(v), c, n) {
-			steps = append(steps, n.Name)
-		}
+// PromotionConflicts returns the steps whose outside callers a promotion would leave with another owner, and the entity
+// types that it would share with one.
+func (v View) PromotionConflicts(c *command.PromoteBuild) []deploy.NameConflict {
+	return deploy.PromotionConflicts(StateOf(v), c)
+}
+
+// NameConflicts returns up to 256 names that a promoted build and another application or program both declare.
+func (v View) NameConflicts() []deploy.NameConflict { return deploy.NameConflicts(StateOf(v)) }
+
+// Programs returns the recorded programs without a build or a domain that no other has replaced. They are read only.
+func (v View) Programs() (list []command.Program) {
+	for _, p := range build.CurrentPrograms(StateOf(v)) {
+		list = append(list, p.Program)
 	}
-	return steps
+	return list
+}
+
+// ProgramBelongsTo reports whether an application owns a function of a program, or one of its steps if it has no function.
+func (v View) ProgramBelongsTo(p *command.Program, app string) bool {
+	return build.BelongsTo(StateOf(v), p, app)
+}
+
+// ProgramStatus compares the program of a connected worker with its record. now is the cluster's time.
+func (v View) ProgramStatus(p *command.Program, now types.Millis) deploy.ProgramStatus {
+	return deploy.StatusOfProgram(StateOf(v), p, now)
 }
 
 // Blockers describes one blocker for each queue that has any. It cannot find names that code or expressions compute.

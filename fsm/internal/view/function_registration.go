@@ -29,7 +29,7 @@ func (v View) OverriddenSettings(c *command.RegisterFunction) []string {
 //
 //go:noinline
 func (v View) VersionOutsideDomain(function, domain string) int32 {
-	return deploy.VersionOutsideDomain(StateOf(v), function, domain)
+	return trigger.VersionOutsideDomain(StateOf(v), function, domain)
 }
 
 // RestrictToDomain returns a registration without the changes that its domain may not make, and describes each of them.

@@ -36,6 +36,7 @@ type Node struct {
 	ownAddr       atomic.Pointer[string] // for clients, once it is known
 	ownCluster    atomic.Pointer[string] // its id, once it is known
 	recentRecords recentRecords
+	polledSteps   polledSteps
 }
 
 // New returns a node that reaches the cluster through g. It starts no goroutine.

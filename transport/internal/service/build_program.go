@@ -14,93 +14,121 @@ import (
 	"github.com/pawlhq/pawl/transport/internal/worker"
 )
 
-// A worker without a build does not name its application. This file compares its queues with those of a build, so that
-// a promotion does not take the work of another program.
+// A worker without a build does not name its application. This file compares the programs that State has recorded with a
+// build, so that a promotion does not take the work of another program, whether or not that program is running.
 
-// unpinnedWorker lists the queues that a worker serves without a build or a domain.
-type unpinnedWorker struct {
-	name             string
-	functions, steps []string
-}
+func queuesOf(p *fsm.Program) []string { return slices.Concat(p.Functions, p.Steps) }
 
-func (w *unpinnedWorker) queues() []string { return slices.Concat(w.functions, w.steps) }
-
-// belongsTo reports whether an application owns one of the worker's functions, or one of its steps if it has no function.
-func (w *unpinnedWorker) belongsTo(v fsm.View, app string) bool {
-	names := w.functions
-	if len(names) == 0 {
-		names = w.steps
-	}
-	return slices.ContainsFunc(names, func(q string) bool { return v.QueueOwner(q) == app })
-}
-
-// unpinned merges the streams of each worker, and sorts the workers by name.
-func (found queueWorkers) unpinned() []*unpinnedWorker {
-	byName := map[string]*unpinnedWorker{}
+// unpinned returns the programs of the connected workers without a build or a domain, sorted by the worker's name.
+func (found queueWorkers) unpinned() []*fsm.Program {
+	var streams []fsm.Program
 	for _, stream := range found.all {
+		p := fsm.Program{Worker: wire.ValidText(stream.Name)}
 		for _, q := range stream.Queues {
-			if strings.ContainsAny(string(q), ":$") || stream.Polls && stream.Silent > worker.PollerShown {
-				continue
-			}
-			if byName[stream.Name] == nil {
-				byName[stream.Name] = &unpinnedWorker{name: wire.ValidText(stream.Name)}
-			}
-			if w := byName[stream.Name]; len(stream.Functions) > 0 && q.HasFunctionVersion() {
-				w.functions = append(w.functions, string(q))
-			} else {
-				w.steps = append(w.steps, string(q))
+			switch {
+			case strings.ContainsAny(string(q), ":$") || stream.Polls && stream.Silent > worker.PollerShown:
+			case len(stream.Functions) > 0 && q.HasFunctionVersion():
+				p.Functions = append(p.Functions, string(q))
+			default:
+				p.Steps = append(p.Steps, string(q))
 			}
 		}
+		streams = append(streams, p)
 	}
-	return slices.SortedFunc(maps.Values(byName), func(a, b *unpinnedWorker) int { return strings.Compare(a.name, b.name) })
+	return mergeByWorker(streams, func(*fsm.Program) string { return "" })
 }
 
-// comparePrograms sets c.Foreign and c.Omitted. It rejects a promotion that needs --take.
-func comparePrograms(v fsm.View, b *apiv1.Build, workers queueWorkers, c *fsm.PromoteBuild) *fsm.Rejection {
-	current := v.PromotedBuilds(b.Application)[0]
+// recordedPrograms returns the programs in State. The streams and polls of one worker count as one program.
+func recordedPrograms(v fsm.View) []*fsm.Program {
+	return mergeByWorker(v.Programs(), func(p *fsm.Program) string { return strings.Join(p.Functions, ",") })
+}
+
+// mergeByWorker merges the programs that have the same worker and the same group, and sorts them by the worker's name.
+func mergeByWorker(programs []fsm.Program, group func(*fsm.Program) string) (merged []*fsm.Program) {
+	byKey := map[string]*fsm.Program{}
+	for _, p := range programs {
+		key := p.Worker + "\x00" + group(&p)
+		if byKey[key] == nil && len(p.Functions)+len(p.Steps) > 0 {
+			byKey[key] = &fsm.Program{Worker: p.Worker}
+		}
+		if m := byKey[key]; m != nil {
+			m.Functions, m.Steps = append(m.Functions, p.Functions...), append(m.Steps, p.Steps...)
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(byKey)) {
+		m := byKey[key]
+		m.Functions, m.Steps = sortedSet(m.Functions), sortedSet(m.Steps)
+		merged = append(merged, m)
+	}
+	return merged
+}
+
+// comparePrograms sets c.Foreign and c.Omitted. It rejects a promotion that needs --take. It also reads the connected
+// workers, because their records may not be committed yet, and State has none during an upgrade.
+func comparePrograms(v fsm.View, b *apiv1.Build, workers queueWorkers, c *fsm.PromoteBuild) (warnings []string, _ *fsm.Rejection) {
+	isFirst, connected := isNoBuild(v.PromotedBuilds(b.Application)[0]), workers.unpinned()
 	hasStepWorker := len(b.Functions) == 0 || slices.ContainsFunc(workers.all, func(w node.Worker) bool {
 		return len(w.Functions) == 0 && slices.Contains(b.Workers, w.Name)
 	})
-	for _, w := range workers.unpinned() {
-		common, others := partition(w.functions, func(q string) bool { return declaresFunction(b, q) })
-		steps, otherSteps := partition(w.steps, func(q string) bool { return slices.Contains(b.Steps, q) })
-		if len(w.functions) == 0 && (hasStepWorker || c.Take) {
+	isUnowned := func(q string) bool { return v.QueueOwner(q) == "" }
+	var added []string // the names that the build takes from a program which the application has partly adopted
+	for i, p := range slices.Concat(connected, recordedPrograms(v)) {
+		common, others := partition(p.Functions, func(q string) bool { return declaresFunction(b, q) })
+		steps, otherSteps := partition(p.Steps, func(q string) bool { return slices.Contains(b.Steps, q) })
+		if len(p.Functions) == 0 && (hasStepWorker || c.Take) {
 			common, others = steps, otherSteps
 		}
-		taken, _ := partition(common, func(q string) bool { return v.QueueOwner(q) == "" })
+		taken, _ := partition(common, isUnowned)
 		switch {
-		case w.belongsTo(v, b.Application):
+		case v.ProgramBelongsTo(p, b.Application):
+			if names, _ := partition(slices.Concat(common, steps), isUnowned); !c.Take && slices.ContainsFunc(others, isUnowned) {
+				added = append(added, names...)
+			}
 		case len(common) == 0:
 			c.Foreign = append(c.Foreign, steps...)
 			continue
-		case len(taken) > 0 && !c.Take && (len(others) > 0 || !isNoBuild(current)):
-			return needsTake(b, w, taken, others)
+		case len(taken) > 0 && !c.Take && (len(others) > 0 || !isFirst):
+			return nil, needsTake(b, p, taken, others)
 		}
-		omitted, _ := partition(w.queues(), func(q string) bool { return !declaresQueue(b, q) })
-		c.Omitted = append(c.Omitted, omitted...)
+		if isFirst || i < len(connected) { // After the first promotion, the stopped workers are those that the builds have replaced.
+			omitted, _ := partition(queuesOf(p), func(q string) bool { return !declaresQueue(b, q) })
+			c.Omitted = append(c.Omitted, omitted...)
+		}
 	}
 	c.Foreign, c.Omitted = sortedSet(c.Foreign), sortedSet(c.Omitted)
-	return nil
+	if added, _ = partition(sortedSet(added), func(q string) bool { return !slices.Contains(c.Foreign, q) }); len(added) > 0 {
+		warnings = append(warnings, fmt.Sprintf("application %q takes %s from workers without a build that also have other code; "+
+			"if they are another program, rename these names in the build", b.Application, listNames(added)))
+	}
+	return append(warnings, conflictWarnings(v, c)...), nil
 }
 
-func needsTake(b *apiv1.Build, w *unpinnedWorker, taken, others []string) *fsm.Rejection {
+func needsTake(b *apiv1.Build, p *fsm.Program, taken, others []string) *fsm.Rejection {
 	evidence := ""
 	if len(others) > 0 {
 		evidence = fmt.Sprintf(" (it also serves %s, unlike %s)", listNames(others), b.Name)
 	}
-	return &fsm.Rejection{Code: fsm.Conflict, Message: fmt.Sprintf("worker %q serves %s without a build, and may belong to another program%s; "+
-		"use other names, or add --take to `pawl build promote %s` to receive the new work for all names that the build declares",
-		w.name, listNames(taken), evidence, b.Name)}
+	return &fsm.Rejection{Code: fsm.Conflict, Message: fmt.Sprintf("worker %q serves %s without a build, and may belong to another program than application %q%s; "+
+		"a stopped worker keeps its names, so use other names, or add --take to `pawl build promote %s` to receive the new work for all names that the build declares",
+		p.Worker, listNames(taken), b.Application, evidence, b.Name)}
 }
 
-// foreignStepWarnings names the steps of a build whose outside callers stay with other workers.
-func foreignStepWarnings(v fsm.View, c *fsm.PromoteBuild) []string {
-	steps := v.ForeignSteps(c)
-	if len(steps) == 0 {
-		return nil
+// conflictWarnings names the steps of a build whose outside callers stay with another owner, and the entity types that it shares.
+func conflictWarnings(v fsm.View, c *fsm.PromoteBuild) (warnings []string) {
+	steps := map[string][]string{}
+	for _, x := range v.PromotionConflicts(c) {
+		if x.Kind != fsm.KindEntityType {
+			steps[x.Owner.String()] = append(steps[x.Owner.String()], x.Name)
+			continue
+		}
+		warnings = append(warnings, fmt.Sprintf("entity type %q belongs to %s, and the methods of %s change the same states; "+
+			"unless that is intended, rename the type and promote the new build", x.Name, x.Owner, x.Other))
 	}
-	return []string{fmt.Sprintf("other workers keep the JSON tasks, jobs and remote calls of %s, and %s runs only the calls of its own functions; "+
-		"to move that work too, run `pawl build promote %[2]s --take`", listNames(steps), c.Build)}
+	for _, owner := range slices.Sorted(maps.Keys(steps)) {
+		warnings = append(warnings, fmt.Sprintf("other workers keep the JSON tasks, jobs and remote calls of %s, because the owner is %s, and %s runs only the calls of its own functions; "+
+			"to move that work too, run `pawl build promote %[3]s --take`", listNames(steps[owner]), owner, c.Build))
+	}
+	return warnings
 }
 
 // declaresFunction reports whether a build declares any version of the function of a queue.

@@ -50,13 +50,14 @@ func (b *builds) Promote(ctx context.Context, req *apiv1.PromoteBuildRequest) (*
 		return nil, wire.ChangeError(missingWorkers(res.Build, c, workers.unreached))
 	}
 	if c.Percent > 0 && !isNoBuild(c.Build) {
-		if rej = comparePrograms(before, res.Build, workers, c); rej == nil {
+		conflicts, rej := comparePrograms(before, res.Build, workers, c)
+		if rej == nil {
 			res.Warnings, rej = checkRemovals(before, workers, c, req.Force || info.State == fsm.BuildCurrent) // Ending a canary is never refused.
 		}
 		if rej != nil {
 			return nil, wire.ChangeError(rej)
 		}
-		res.Warnings = append(res.Warnings, foreignStepWarnings(before, c)...)
+		res.Warnings = append(res.Warnings, conflicts...)
 	}
 	res.Warnings = append(canaryWarnings(before, res.Build, c.Percent), res.Warnings...)
 	res.Warnings = append(res.Warnings, migrationWarnings(before, c)...)
@@ -143,8 +144,8 @@ func addBlockers(v fsm.View, workers queueWorkers, list ...*apiv1.Build) {
 		case isNoBuild(b.Name):
 			removed[b], q.Unpinned = v.OmittedQueues(app), true
 			for _, w := range workers.unpinned() {
-				if w.belongsTo(v, app) {
-					removed[b] = append(removed[b], w.queues()...)
+				if v.ProgramBelongsTo(w, app) {
+					removed[b] = append(removed[b], queuesOf(w)...)
 				}
 			}
 		default:
@@ -185,9 +186,9 @@ func (b *builds) checkDeletion(ctx context.Context, name string) error {
 func findBlockers(v fsm.View, workers queueWorkers, q fsm.BlockerQuery) map[string]string {
 	app, served := fsm.ApplicationOf(q.Next[0]), map[string]bool{}
 	for _, w := range workers.unpinned() {
-		replaced := slices.ContainsFunc(w.functions, func(name string) bool { return v.QueueOwner(name) != "" })
-		if !replaced && (!q.Unpinned || !w.belongsTo(v, app)) {
-			for _, name := range w.queues() {
+		replaced := slices.ContainsFunc(w.Functions, func(name string) bool { return v.QueueOwner(name) != "" })
+		if !replaced && (!q.Unpinned || !v.ProgramBelongsTo(w, app)) {
+			for _, name := range queuesOf(w) {
 				served[name] = true
 			}
 		}

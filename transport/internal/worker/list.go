@@ -53,7 +53,7 @@ func (w *Service) List(ctx context.Context, req *apiv1.ListWorkersRequest) (*api
 	}
 	if req.GetClashes() {
 		v, _ := w.node.Gate.Stale()
-		resp.Clashes = stepClashes(v, all)
+		resp.Clashes, resp.Conflicts = stepClashes(v, all), nameConflicts(v, all)
 	}
 	return resp, nil
 }

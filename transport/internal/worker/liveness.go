@@ -75,6 +75,7 @@ func (l *liveness) check(ctx context.Context, now time.Time) {
 	ws := l.ws
 	l.updateLeases()
 	l.publishCondition()
+	ws.program.check(now)
 	alive, uploading := l.activity.Received.Swap(false), l.activity.Uploaded.Swap(false)
 	if alive {
 		l.seen = now

@@ -135,3 +135,22 @@ func clashAmong(q fsm.Queue, workers []*node.Worker) *apiv1.StepClash {
 	}
 	return c
 }
+
+// nameConflicts returns the names that several owners declare, except the steps that a worker declares as shared.
+func nameConflicts(v fsm.View, all []node.Worker) (conflicts []*apiv1.NameConflict) {
+	if v.Index() == 0 {
+		return nil
+	}
+	shared := map[string]bool{}
+	for _, w := range all {
+		for _, q := range w.Shared {
+			shared[string(q[strings.LastIndexByte(string(q), ':')+1:])] = true
+		}
+	}
+	for _, c := range v.NameConflicts() {
+		if c.Kind != "step" || !shared[c.Name] {
+			conflicts = append(conflicts, &apiv1.NameConflict{Kind: c.Kind, Name: c.Name, Owner: c.Owner.String(), Other: c.Other.String(), Build: c.Build})
+		}
+	}
+	return conflicts
+}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
@@ -54,7 +55,8 @@ type workStream struct {
 	reader sync.WaitGroup // of answerReads
 
 	reclaimer *reclaimer
-	ownSteps  map[string]bool // read only
+	ownSteps  map[string]bool  // read only
+	program   *programRecorder // after the stream has begun, only the liveness check uses it
 	session   *workerSession
 	probe     chan struct{} // makes the writer ask a silent worker to reconnect
 	heartbeat atomic.Bool   // a heartbeat is unanswered
@@ -109,6 +111,8 @@ func (w *Service) Work(ctx context.Context, conn *workConn) error {
 		return wire.ChangeError(w.node.LogInternal(err))
 	}
 	ws.credit.Store(int64(spec.Credit))
+	ws.program = newProgramRecorder(w.node, first.Hello, len(spec.Functions) > 0)
+	ws.program.check(time.Now())
 	var stopFeed func()
 	ws.feed, stopFeed = w.node.Waiters.Journals.Open(spec, ws.box.Wake)
 	defer stopFeed()

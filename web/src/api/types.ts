@@ -622,7 +622,8 @@ export interface ListVariablesResponse { variables?: Setting[]; position?: strin
 export interface DeleteVariableRequest { name?: string; requestId?: string; }
 export interface DeleteVariableResponse { position?: string; }
 export interface ListWorkersRequest { clashes?: boolean; }
-export interface ListWorkersResponse { workers?: Worker[]; unreached?: string[]; clashes?: StepClash[]; }
+export interface ListWorkersResponse { workers?: Worker[]; unreached?: string[]; clashes?: StepClash[]; conflicts?: NameConflict[]; }
+export interface NameConflict { kind?: string; name?: string; owner?: string; other?: string; build?: string; }
 export interface StepClash { queue?: string; workers?: string[]; stepWorker?: string; unrestrictedTasks?: boolean; inWorkflow?: boolean; defaultsInCode?: boolean; }
 export interface Worker { name?: string; node?: string; queues?: string[]; polls?: boolean; free?: number; leased?: number; rate?: number; seen?: string; blockedMillis?: string; blockedQueues?: string[]; overdue?: number; }
 export interface WorkRequest { hello?: Hello; credit?: number; reports?: Report[]; heartbeat?: Heartbeat; }

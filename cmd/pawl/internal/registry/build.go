@@ -16,7 +16,7 @@ import (
 	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	"github.com/pawlhq/pawl/fsm"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/sdk"
+	pawl "github.com/pawlhq/pawl/sdk"
 )
 
 // NewBuild returns the command "pawl build".
@@ -220,8 +220,8 @@ func waitForBuild(ctx context.Context, g *cli.Globals, cmd *cobra.Command, c *pa
 		case len(last.GetBlockers()) > 0 && errors.Is(err, context.DeadlineExceeded):
 			return &cli.CodedError{Code: cli.ExitUnknown, Err: fmt.Errorf("after %s, %s", g.Timeout, OpenWorkText(last))}
 		case last != nil && errors.Is(err, context.DeadlineExceeded):
-			return &cli.CodedError{Code: cli.ExitUnknown, Err: fmt.Errorf("after %s, %s; list the executions with: pawl execution list 'build = %q AND status IN (RUNNING, PAUSED)'",
-				g.Timeout, OpenWorkText(last), name)}
+			return &cli.CodedError{Code: cli.ExitUnknown, Err: fmt.Errorf("after %s, %s; list the executions with: pawl execution list 'build = %q AND status IN (RUNNING, PAUSED)'; "+
+				"to include those that only need its steps, run: pawl build drain %[3]s --dry-run", g.Timeout, OpenWorkText(last), name)}
 		case err != nil:
 			return err
 		case b.Percent > 0:

@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file pawl/api/v1/worker.proto.
  */
 export const file_pawl_api_v1_worker: GenFile = /*@__PURE__*/
-  fileDesc("ChhwYXdsL2FwaS92MS93b3JrZXIucHJvdG8SC3Bhd2wuYXBpLnYxIiUKEkxpc3RXb3JrZXJzUmVxdWVzdBIPCgdjbGFzaGVzGDwgASgIIncKE0xpc3RXb3JrZXJzUmVzcG9uc2USJAoHd29ya2VycxgBIAMoCzITLnBhd2wuYXBpLnYxLldvcmtlchIRCgl1bnJlYWNoZWQYAiADKAkSJwoHY2xhc2hlcxg8IAMoCzIWLnBhd2wuYXBpLnYxLlN0ZXBDbGFzaCKLAQoJU3RlcENsYXNoEg0KBXF1ZXVlGAEgASgJEg8KB3dvcmtlcnMYAiADKAkSEwoLc3RlcF93b3JrZXIYAyABKAkSGgoSdW5yZXN0cmljdGVkX3Rhc2tzGAQgASgIEhMKC2luX3dvcmtmbG93GAUgASgIEhgKEGRlZmF1bHRzX2luX2NvZGUYBiABKAgi2gEKBldvcmtlchIMCgRuYW1lGAEgASgJEgwKBG5vZGUYAiABKAkSDgoGcXVldWVzGAMgAygJEg0KBXBvbGxzGAQgASgIEgwKBGZyZWUYBSABKAUSDgoGbGVhc2VkGAYgASgFEgwKBHJhdGUYByABKAESKAoEc2VlbhgIIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASFgoOYmxvY2tlZF9taWxsaXMYCSABKAMSFgoOYmxvY2tlZF9xdWV1ZXMYCiADKAkSDwoHb3ZlcmR1ZRgLIAEoBSKRAQoLV29ya1JlcXVlc3QSIQoFaGVsbG8YASABKAsyEi5wYXdsLmFwaS52MS5IZWxsbxIOCgZjcmVkaXQYAiABKAUSJAoHcmVwb3J0cxgDIAMoCzITLnBhd2wuYXBpLnYxLlJlcG9ydBIpCgloZWFydGJlYXQYBCABKAsyFi5wYXdsLmFwaS52MS5IZWFydGJlYXQiXQoJSGVhcnRiZWF0EhAKCHJlY2VpdmVkGAEgASgEEg4KBmxlYXNlcxgCIAMoBBIWCg5ibG9ja2VkX21pbGxpcxgDIAEoAxIWCg5ibG9ja2VkX3F1ZXVlcxgEIAMoCSKuAgoFSGVsbG8SDgoGd29ya2VyGAEgASgJEg4KBnF1ZXVlcxgCIAMoCRIkCgRoZWxkGAMgAygLMhYucGF3bC5hcGkudjEuSGVsZExlYXNlEhUKDXJldHVybl9vdGhlcnMYBCABKAgSDgoGc3RyZWFtGAUgASgEEhQKDGxlYXNlX21pbGxpcxgGIAEoAxIXCg9sZWFzZV9vdmVycmlkZXMYByABKAgSGQoRZnVuY3Rpb25fcHJvdG9jb2wYCCABKA0SGAoQaGVhcnRiZWF0X21pbGxpcxgJIAEoAxIlCgVsb2NhbBgKIAMoCzIWLnBhd2wuYXBpLnYxLkhlbGRMZWFzZRIUCgxzaGFyZWRfc3RlcHMYPCADKAkSFwoPb3RoZXJfZnVuY3Rpb25zGD0gAygJIlIKCUhlbGRMZWFzZRIMCgRjYWxsGAEgASgEEg8KB3Rhc2tfaWQYAiABKAkSDQoFbGVhc2UYAyABKAQSFwoPcmVzcG9uc2VfbWlsbGlzGAQgASgDIvsCCgZSZXBvcnQSDAoEY2FsbBgBIAEoBBIPCgd0YXNrX2lkGAIgASgJEg0KBWxlYXNlGAMgASgEEi8KCGNvbXBsZXRlGAQgASgLMhsucGF3bC5hcGkudjEuQ29tcGxldGVSZXBvcnRIABInCgRmYWlsGAUgASgLMhcucGF3bC5hcGkudjEuRmFpbFJlcG9ydEgAEi8KCHByb2dyZXNzGAYgASgLMhsucGF3bC5hcGkudjEuUHJvZ3Jlc3NSZXBvcnRIABIrCgZleHRlbmQYByABKAsyGS5wYXdsLmFwaS52MS5FeHRlbmRSZXBvcnRIABIrCgZyZXR1cm4YCCABKAsyGS5wYXdsLmFwaS52MS5SZXR1cm5SZXBvcnRIABItCgdhZHZhbmNlGAkgASgLMhoucGF3bC5hcGkudjEuQWR2YW5jZVJlcG9ydEgAEicKBHJlYWQYCiABKAsyFy5wYXdsLmFwaS52MS5SZWFkUmVwb3J0SABCBgoEd2hhdCIgCg5Db21wbGV0ZVJlcG9ydBIOCgZvdXRwdXQYASABKAkiigEKCkZhaWxSZXBvcnQSDgoGcmVhc29uGAEgASgJEhAKCHRlcm1pbmFsGAIgASgIEg4KBm91dHB1dBgDIAEoCRIaChJyZXRyeV9hZnRlcl9taWxsaXMYBCABKAMSFQoNY29kZV9taXNtYXRjaBgFIAEoCBIXCg91bnVzYWJsZV9yZXN1bHQYBiABKAgiOgoOUHJvZ3Jlc3NSZXBvcnQSDgoGb3V0cHV0GAEgASgJEhgKEGNhbGxiYWNrX3NlY29uZHMYAiABKAUiDgoMRXh0ZW5kUmVwb3J0Ig4KDFJldHVyblJlcG9ydCLsAQoMV29ya1Jlc3BvbnNlEiYKBXRhc2tzGAEgAygLMhcucGF3bC5hcGkudjEuTGVhc2VkVGFzaxIqCgdyZXN1bHRzGAIgAygLMhkucGF3bC5hcGkudjEuUmVwb3J0UmVzdWx0Ei4KDGdvX2Vsc2V3aGVyZRgDIAEoCzIYLnBhd2wuYXBpLnYxLkdvRWxzZXdoZXJlEiYKCGpvdXJuYWxzGAQgAygLMhQucGF3bC5hcGkudjEuSm91cm5hbBIYChBqb3VybmFsc19kcm9wcGVkGAUgASgIEhYKDnNraXBwZWRfbWlsbGlzGAYgASgDItYBCgxSZXBvcnRSZXN1bHQSDAoEY2FsbBgBIAEoBBIQCghwb3NpdGlvbhgCIAEoCRInCgVlcnJvchgDIAEoCzIYLnBhd2wuYXBpLnYxLkVycm9yRGV0YWlsEisKB2FkdmFuY2UYBCABKAsyGi5wYXdsLmFwaS52MS5BZHZhbmNlUmVzdWx0EiUKB2pvdXJuYWwYBSABKAsyFC5wYXdsLmFwaS52MS5Kb3VybmFsEhgKEGNhbmNlbF9yZXF1ZXN0ZWQYBiABKAgSDwoHZHJvcHBlZBgHIAEoCDKgAQoNV29ya2VyU2VydmljZRI/CgRXb3JrEhgucGF3bC5hcGkudjEuV29ya1JlcXVlc3QaGS5wYXdsLmFwaS52MS5Xb3JrUmVzcG9uc2UoATABEk4KBExpc3QSHy5wYXdsLmFwaS52MS5MaXN0V29ya2Vyc1JlcXVlc3QaIC5wYXdsLmFwaS52MS5MaXN0V29ya2Vyc1Jlc3BvbnNlIgOQAgFCNFoyZ2l0aHViLmNvbS9wYXdsaHEvcGF3bC9wcm90by9nZW4vcGF3bC9hcGkvdjE7YXBpdjFiBnByb3RvMw", [file_google_protobuf_timestamp, file_pawl_api_v1_common, file_pawl_api_v1_function, file_pawl_api_v1_task]);
+  fileDesc("ChhwYXdsL2FwaS92MS93b3JrZXIucHJvdG8SC3Bhd2wuYXBpLnYxIiUKEkxpc3RXb3JrZXJzUmVxdWVzdBIPCgdjbGFzaGVzGDwgASgIIqUBChNMaXN0V29ya2Vyc1Jlc3BvbnNlEiQKB3dvcmtlcnMYASADKAsyEy5wYXdsLmFwaS52MS5Xb3JrZXISEQoJdW5yZWFjaGVkGAIgAygJEicKB2NsYXNoZXMYPCADKAsyFi5wYXdsLmFwaS52MS5TdGVwQ2xhc2gSLAoJY29uZmxpY3RzGD0gAygLMhkucGF3bC5hcGkudjEuTmFtZUNvbmZsaWN0IlcKDE5hbWVDb25mbGljdBIMCgRraW5kGAEgASgJEgwKBG5hbWUYAiABKAkSDQoFb3duZXIYAyABKAkSDQoFb3RoZXIYBCABKAkSDQoFYnVpbGQYBSABKAkiiwEKCVN0ZXBDbGFzaBINCgVxdWV1ZRgBIAEoCRIPCgd3b3JrZXJzGAIgAygJEhMKC3N0ZXBfd29ya2VyGAMgASgJEhoKEnVucmVzdHJpY3RlZF90YXNrcxgEIAEoCBITCgtpbl93b3JrZmxvdxgFIAEoCBIYChBkZWZhdWx0c19pbl9jb2RlGAYgASgIItoBCgZXb3JrZXISDAoEbmFtZRgBIAEoCRIMCgRub2RlGAIgASgJEg4KBnF1ZXVlcxgDIAMoCRINCgVwb2xscxgEIAEoCBIMCgRmcmVlGAUgASgFEg4KBmxlYXNlZBgGIAEoBRIMCgRyYXRlGAcgASgBEigKBHNlZW4YCCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhYKDmJsb2NrZWRfbWlsbGlzGAkgASgDEhYKDmJsb2NrZWRfcXVldWVzGAogAygJEg8KB292ZXJkdWUYCyABKAUikQEKC1dvcmtSZXF1ZXN0EiEKBWhlbGxvGAEgASgLMhIucGF3bC5hcGkudjEuSGVsbG8SDgoGY3JlZGl0GAIgASgFEiQKB3JlcG9ydHMYAyADKAsyEy5wYXdsLmFwaS52MS5SZXBvcnQSKQoJaGVhcnRiZWF0GAQgASgLMhYucGF3bC5hcGkudjEuSGVhcnRiZWF0Il0KCUhlYXJ0YmVhdBIQCghyZWNlaXZlZBgBIAEoBBIOCgZsZWFzZXMYAiADKAQSFgoOYmxvY2tlZF9taWxsaXMYAyABKAMSFgoOYmxvY2tlZF9xdWV1ZXMYBCADKAkirgIKBUhlbGxvEg4KBndvcmtlchgBIAEoCRIOCgZxdWV1ZXMYAiADKAkSJAoEaGVsZBgDIAMoCzIWLnBhd2wuYXBpLnYxLkhlbGRMZWFzZRIVCg1yZXR1cm5fb3RoZXJzGAQgASgIEg4KBnN0cmVhbRgFIAEoBBIUCgxsZWFzZV9taWxsaXMYBiABKAMSFwoPbGVhc2Vfb3ZlcnJpZGVzGAcgASgIEhkKEWZ1bmN0aW9uX3Byb3RvY29sGAggASgNEhgKEGhlYXJ0YmVhdF9taWxsaXMYCSABKAMSJQoFbG9jYWwYCiADKAsyFi5wYXdsLmFwaS52MS5IZWxkTGVhc2USFAoMc2hhcmVkX3N0ZXBzGDwgAygJEhcKD290aGVyX2Z1bmN0aW9ucxg9IAMoCSJSCglIZWxkTGVhc2USDAoEY2FsbBgBIAEoBBIPCgd0YXNrX2lkGAIgASgJEg0KBWxlYXNlGAMgASgEEhcKD3Jlc3BvbnNlX21pbGxpcxgEIAEoAyL7AgoGUmVwb3J0EgwKBGNhbGwYASABKAQSDwoHdGFza19pZBgCIAEoCRINCgVsZWFzZRgDIAEoBBIvCghjb21wbGV0ZRgEIAEoCzIbLnBhd2wuYXBpLnYxLkNvbXBsZXRlUmVwb3J0SAASJwoEZmFpbBgFIAEoCzIXLnBhd2wuYXBpLnYxLkZhaWxSZXBvcnRIABIvCghwcm9ncmVzcxgGIAEoCzIbLnBhd2wuYXBpLnYxLlByb2dyZXNzUmVwb3J0SAASKwoGZXh0ZW5kGAcgASgLMhkucGF3bC5hcGkudjEuRXh0ZW5kUmVwb3J0SAASKwoGcmV0dXJuGAggASgLMhkucGF3bC5hcGkudjEuUmV0dXJuUmVwb3J0SAASLQoHYWR2YW5jZRgJIAEoCzIaLnBhd2wuYXBpLnYxLkFkdmFuY2VSZXBvcnRIABInCgRyZWFkGAogASgLMhcucGF3bC5hcGkudjEuUmVhZFJlcG9ydEgAQgYKBHdoYXQiIAoOQ29tcGxldGVSZXBvcnQSDgoGb3V0cHV0GAEgASgJIooBCgpGYWlsUmVwb3J0Eg4KBnJlYXNvbhgBIAEoCRIQCgh0ZXJtaW5hbBgCIAEoCBIOCgZvdXRwdXQYAyABKAkSGgoScmV0cnlfYWZ0ZXJfbWlsbGlzGAQgASgDEhUKDWNvZGVfbWlzbWF0Y2gYBSABKAgSFwoPdW51c2FibGVfcmVzdWx0GAYgASgIIjoKDlByb2dyZXNzUmVwb3J0Eg4KBm91dHB1dBgBIAEoCRIYChBjYWxsYmFja19zZWNvbmRzGAIgASgFIg4KDEV4dGVuZFJlcG9ydCIOCgxSZXR1cm5SZXBvcnQi7AEKDFdvcmtSZXNwb25zZRImCgV0YXNrcxgBIAMoCzIXLnBhd2wuYXBpLnYxLkxlYXNlZFRhc2sSKgoHcmVzdWx0cxgCIAMoCzIZLnBhd2wuYXBpLnYxLlJlcG9ydFJlc3VsdBIuCgxnb19lbHNld2hlcmUYAyABKAsyGC5wYXdsLmFwaS52MS5Hb0Vsc2V3aGVyZRImCghqb3VybmFscxgEIAMoCzIULnBhd2wuYXBpLnYxLkpvdXJuYWwSGAoQam91cm5hbHNfZHJvcHBlZBgFIAEoCBIWCg5za2lwcGVkX21pbGxpcxgGIAEoAyLWAQoMUmVwb3J0UmVzdWx0EgwKBGNhbGwYASABKAQSEAoIcG9zaXRpb24YAiABKAkSJwoFZXJyb3IYAyABKAsyGC5wYXdsLmFwaS52MS5FcnJvckRldGFpbBIrCgdhZHZhbmNlGAQgASgLMhoucGF3bC5hcGkudjEuQWR2YW5jZVJlc3VsdBIlCgdqb3VybmFsGAUgASgLMhQucGF3bC5hcGkudjEuSm91cm5hbBIYChBjYW5jZWxfcmVxdWVzdGVkGAYgASgIEg8KB2Ryb3BwZWQYByABKAgyoAEKDVdvcmtlclNlcnZpY2USPwoEV29yaxIYLnBhd2wuYXBpLnYxLldvcmtSZXF1ZXN0GhkucGF3bC5hcGkudjEuV29ya1Jlc3BvbnNlKAEwARJOCgRMaXN0Eh8ucGF3bC5hcGkudjEuTGlzdFdvcmtlcnNSZXF1ZXN0GiAucGF3bC5hcGkudjEuTGlzdFdvcmtlcnNSZXNwb25zZSIDkAIBQjRaMmdpdGh1Yi5jb20vcGF3bGhxL3Bhd2wvcHJvdG8vZ2VuL3Bhd2wvYXBpL3YxO2FwaXYxYgZwcm90bzM", [file_google_protobuf_timestamp, file_pawl_api_v1_common, file_pawl_api_v1_function, file_pawl_api_v1_task]);
 
 /**
  * @generated from message pawl.api.v1.ListWorkersRequest
@@ -61,6 +61,13 @@ export type ListWorkersResponse = Message<"pawl.api.v1.ListWorkersResponse"> & {
    * @generated from field: repeated pawl.api.v1.StepClash clashes = 60;
    */
   clashes: StepClash[];
+
+  /**
+   * At most 256. They are returned with the clashes, and do not depend on the connected workers.
+   *
+   * @generated from field: repeated pawl.api.v1.NameConflict conflicts = 61;
+   */
+  conflicts: NameConflict[];
 };
 
 /**
@@ -69,6 +76,53 @@ export type ListWorkersResponse = Message<"pawl.api.v1.ListWorkersResponse"> & {
  */
 export const ListWorkersResponseSchema: GenMessage<ListWorkersResponse> = /*@__PURE__*/
   messageDesc(file_pawl_api_v1_worker, 1);
+
+/**
+ * NameConflict is a name that a promoted build declares, and another application or a program without a build too.
+ *
+ * @generated from message pawl.api.v1.NameConflict
+ */
+export type NameConflict = Message<"pawl.api.v1.NameConflict"> & {
+  /**
+   * "step", "function" or "entity type".
+   *
+   * @generated from field: string kind = 1;
+   */
+  kind: string;
+
+  /**
+   * @generated from field: string name = 2;
+   */
+  name: string;
+
+  /**
+   * Describes the application or the program that receives the work from outside.
+   *
+   * @generated from field: string owner = 3;
+   */
+  owner: string;
+
+  /**
+   * Describes the other application or program.
+   *
+   * @generated from field: string other = 4;
+   */
+  other: string;
+
+  /**
+   * The promoted build of the other application. It is empty for a program without a build.
+   *
+   * @generated from field: string build = 5;
+   */
+  build: string;
+};
+
+/**
+ * Describes the message pawl.api.v1.NameConflict.
+ * Use `create(NameConflictSchema)` to create a new message.
+ */
+export const NameConflictSchema: GenMessage<NameConflict> = /*@__PURE__*/
+  messageDesc(file_pawl_api_v1_worker, 2);
 
 /**
  * StepClash is a step that several programs serve, and that at least one does not declare as shared.
@@ -122,7 +176,7 @@ export type StepClash = Message<"pawl.api.v1.StepClash"> & {
  * Use `create(StepClashSchema)` to create a new message.
  */
 export const StepClashSchema: GenMessage<StepClash> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 2);
+  messageDesc(file_pawl_api_v1_worker, 3);
 
 /**
  * Worker combines all streams and polls with the same worker name.
@@ -211,7 +265,7 @@ export type Worker = Message<"pawl.api.v1.Worker"> & {
  * Use `create(WorkerSchema)` to create a new message.
  */
 export const WorkerSchema: GenMessage<Worker> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 3);
+  messageDesc(file_pawl_api_v1_worker, 4);
 
 /**
  * @generated from message pawl.api.v1.WorkRequest
@@ -252,7 +306,7 @@ export type WorkRequest = Message<"pawl.api.v1.WorkRequest"> & {
  * Use `create(WorkRequestSchema)` to create a new message.
  */
 export const WorkRequestSchema: GenMessage<WorkRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 4);
+  messageDesc(file_pawl_api_v1_worker, 5);
 
 /**
  * Heartbeat states which leases a worker holds. It causes no log entry.
@@ -296,7 +350,7 @@ export type Heartbeat = Message<"pawl.api.v1.Heartbeat"> & {
  * Use `create(HeartbeatSchema)` to create a new message.
  */
 export const HeartbeatSchema: GenMessage<Heartbeat> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 5);
+  messageDesc(file_pawl_api_v1_worker, 6);
 
 /**
  * Hello identifies a worker.
@@ -405,7 +459,7 @@ export type Hello = Message<"pawl.api.v1.Hello"> & {
  * Use `create(HelloSchema)` to create a new message.
  */
 export const HelloSchema: GenMessage<Hello> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 6);
+  messageDesc(file_pawl_api_v1_worker, 7);
 
 /**
  * @generated from message pawl.api.v1.HeldLease
@@ -439,7 +493,7 @@ export type HeldLease = Message<"pawl.api.v1.HeldLease"> & {
  * Use `create(HeldLeaseSchema)` to create a new message.
  */
 export const HeldLeaseSchema: GenMessage<HeldLease> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 7);
+  messageDesc(file_pawl_api_v1_worker, 8);
 
 /**
  * Report is a worker's update for one leased task.
@@ -519,7 +573,7 @@ export type Report = Message<"pawl.api.v1.Report"> & {
  * Use `create(ReportSchema)` to create a new message.
  */
 export const ReportSchema: GenMessage<Report> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 8);
+  messageDesc(file_pawl_api_v1_worker, 9);
 
 /**
  * CompleteReport completes the task.
@@ -540,7 +594,7 @@ export type CompleteReport = Message<"pawl.api.v1.CompleteReport"> & {
  * Use `create(CompleteReportSchema)` to create a new message.
  */
 export const CompleteReportSchema: GenMessage<CompleteReport> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 9);
+  messageDesc(file_pawl_api_v1_worker, 10);
 
 /**
  * FailReport fails the task. The task is retried if its task type allows that and terminal is not
@@ -593,7 +647,7 @@ export type FailReport = Message<"pawl.api.v1.FailReport"> & {
  * Use `create(FailReportSchema)` to create a new message.
  */
 export const FailReportSchema: GenMessage<FailReport> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 10);
+  messageDesc(file_pawl_api_v1_worker, 11);
 
 /**
  * ProgressReport releases the lease and stores partial output. The same attempt becomes ready
@@ -618,7 +672,7 @@ export type ProgressReport = Message<"pawl.api.v1.ProgressReport"> & {
  * Use `create(ProgressReportSchema)` to create a new message.
  */
 export const ProgressReportSchema: GenMessage<ProgressReport> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 11);
+  messageDesc(file_pawl_api_v1_worker, 12);
 
 /**
  * ExtendReport renews the lease, which restarts the response timeout.
@@ -633,7 +687,7 @@ export type ExtendReport = Message<"pawl.api.v1.ExtendReport"> & {
  * Use `create(ExtendReportSchema)` to create a new message.
  */
 export const ExtendReportSchema: GenMessage<ExtendReport> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 12);
+  messageDesc(file_pawl_api_v1_worker, 13);
 
 /**
  * ReturnReport returns a task that the worker has not started, and will never start under this
@@ -649,7 +703,7 @@ export type ReturnReport = Message<"pawl.api.v1.ReturnReport"> & {
  * Use `create(ReturnReportSchema)` to create a new message.
  */
 export const ReturnReportSchema: GenMessage<ReturnReport> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 13);
+  messageDesc(file_pawl_api_v1_worker, 14);
 
 /**
  * @generated from message pawl.api.v1.WorkResponse
@@ -701,7 +755,7 @@ export type WorkResponse = Message<"pawl.api.v1.WorkResponse"> & {
  * Use `create(WorkResponseSchema)` to create a new message.
  */
 export const WorkResponseSchema: GenMessage<WorkResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 14);
+  messageDesc(file_pawl_api_v1_worker, 15);
 
 /**
  * ReportResult is the response to a report or a held lease.
@@ -762,7 +816,7 @@ export type ReportResult = Message<"pawl.api.v1.ReportResult"> & {
  * Use `create(ReportResultSchema)` to create a new message.
  */
 export const ReportResultSchema: GenMessage<ReportResult> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 15);
+  messageDesc(file_pawl_api_v1_worker, 16);
 
 /**
  * WorkerService dispatches tasks to workers.

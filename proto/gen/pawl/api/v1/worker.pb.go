@@ -73,7 +73,9 @@ type ListWorkersResponse struct {
 	// The names of the nodes that did not report their workers.
 	Unreached []string `protobuf:"bytes,2,rep,name=unreached,proto3" json:"unreached,omitempty"`
 	// At most 256.
-	Clashes       []*StepClash `protobuf:"bytes,60,rep,name=clashes,proto3" json:"clashes,omitempty"`
+	Clashes []*StepClash `protobuf:"bytes,60,rep,name=clashes,proto3" json:"clashes,omitempty"`
+	// At most 256. They are returned with the clashes, and do not depend on the connected workers.
+	Conflicts     []*NameConflict `protobuf:"bytes,61,rep,name=conflicts,proto3" json:"conflicts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -129,6 +131,94 @@ func (x *ListWorkersResponse) GetClashes() []*StepClash {
 	return nil
 }
 
+func (x *ListWorkersResponse) GetConflicts() []*NameConflict {
+	if x != nil {
+		return x.Conflicts
+	}
+	return nil
+}
+
+// NameConflict is a name that a promoted build declares, and another application or a program without a build too.
+type NameConflict struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "step", "function" or "entity type".
+	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// Describes the application or the program that receives the work from outside.
+	Owner string `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"`
+	// Describes the other application or program.
+	Other string `protobuf:"bytes,4,opt,name=other,proto3" json:"other,omitempty"`
+	// The promoted build of the other application. It is empty for a program without a build.
+	Build         string `protobuf:"bytes,5,opt,name=build,proto3" json:"build,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NameConflict) Reset() {
+	*x = NameConflict{}
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NameConflict) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NameConflict) ProtoMessage() {}
+
+func (x *NameConflict) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NameConflict.ProtoReflect.Descriptor instead.
+func (*NameConflict) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *NameConflict) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *NameConflict) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *NameConflict) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *NameConflict) GetOther() string {
+	if x != nil {
+		return x.Other
+	}
+	return ""
+}
+
+func (x *NameConflict) GetBuild() string {
+	if x != nil {
+		return x.Build
+	}
+	return ""
+}
+
 // StepClash is a step that several programs serve, and that at least one does not declare as shared.
 type StepClash struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -149,7 +239,7 @@ type StepClash struct {
 
 func (x *StepClash) Reset() {
 	*x = StepClash{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[2]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -161,7 +251,7 @@ func (x *StepClash) String() string {
 func (*StepClash) ProtoMessage() {}
 
 func (x *StepClash) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[2]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -174,7 +264,7 @@ func (x *StepClash) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepClash.ProtoReflect.Descriptor instead.
 func (*StepClash) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{2}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *StepClash) GetQueue() string {
@@ -250,7 +340,7 @@ type Worker struct {
 
 func (x *Worker) Reset() {
 	*x = Worker{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[3]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -262,7 +352,7 @@ func (x *Worker) String() string {
 func (*Worker) ProtoMessage() {}
 
 func (x *Worker) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[3]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -275,7 +365,7 @@ func (x *Worker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Worker.ProtoReflect.Descriptor instead.
 func (*Worker) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{3}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Worker) GetName() string {
@@ -372,7 +462,7 @@ type WorkRequest struct {
 
 func (x *WorkRequest) Reset() {
 	*x = WorkRequest{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[4]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -384,7 +474,7 @@ func (x *WorkRequest) String() string {
 func (*WorkRequest) ProtoMessage() {}
 
 func (x *WorkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[4]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -397,7 +487,7 @@ func (x *WorkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRequest.ProtoReflect.Descriptor instead.
 func (*WorkRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{4}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *WorkRequest) GetHello() *Hello {
@@ -447,7 +537,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[5]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -459,7 +549,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[5]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -472,7 +562,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{5}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Heartbeat) GetReceived() uint64 {
@@ -547,7 +637,7 @@ type Hello struct {
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -559,7 +649,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -572,7 +662,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{6}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Hello) GetWorker() string {
@@ -672,7 +762,7 @@ type HeldLease struct {
 
 func (x *HeldLease) Reset() {
 	*x = HeldLease{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -684,7 +774,7 @@ func (x *HeldLease) String() string {
 func (*HeldLease) ProtoMessage() {}
 
 func (x *HeldLease) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -697,7 +787,7 @@ func (x *HeldLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldLease.ProtoReflect.Descriptor instead.
 func (*HeldLease) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{7}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *HeldLease) GetCall() uint64 {
@@ -751,7 +841,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -763,7 +853,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -776,7 +866,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{8}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Report) GetCall() uint64 {
@@ -928,7 +1018,7 @@ type CompleteReport struct {
 
 func (x *CompleteReport) Reset() {
 	*x = CompleteReport{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -940,7 +1030,7 @@ func (x *CompleteReport) String() string {
 func (*CompleteReport) ProtoMessage() {}
 
 func (x *CompleteReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -953,7 +1043,7 @@ func (x *CompleteReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompleteReport.ProtoReflect.Descriptor instead.
 func (*CompleteReport) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{9}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CompleteReport) GetOutput() string {
@@ -984,7 +1074,7 @@ type FailReport struct {
 
 func (x *FailReport) Reset() {
 	*x = FailReport{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -996,7 +1086,7 @@ func (x *FailReport) String() string {
 func (*FailReport) ProtoMessage() {}
 
 func (x *FailReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1009,7 +1099,7 @@ func (x *FailReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailReport.ProtoReflect.Descriptor instead.
 func (*FailReport) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{10}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *FailReport) GetReason() string {
@@ -1066,7 +1156,7 @@ type ProgressReport struct {
 
 func (x *ProgressReport) Reset() {
 	*x = ProgressReport{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1078,7 +1168,7 @@ func (x *ProgressReport) String() string {
 func (*ProgressReport) ProtoMessage() {}
 
 func (x *ProgressReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1091,7 +1181,7 @@ func (x *ProgressReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgressReport.ProtoReflect.Descriptor instead.
 func (*ProgressReport) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{11}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ProgressReport) GetOutput() string {
@@ -1117,7 +1207,7 @@ type ExtendReport struct {
 
 func (x *ExtendReport) Reset() {
 	*x = ExtendReport{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[12]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1129,7 +1219,7 @@ func (x *ExtendReport) String() string {
 func (*ExtendReport) ProtoMessage() {}
 
 func (x *ExtendReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[12]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1142,7 +1232,7 @@ func (x *ExtendReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExtendReport.ProtoReflect.Descriptor instead.
 func (*ExtendReport) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{12}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{13}
 }
 
 // ReturnReport returns a task that the worker has not started, and will never start under this
@@ -1155,7 +1245,7 @@ type ReturnReport struct {
 
 func (x *ReturnReport) Reset() {
 	*x = ReturnReport{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[13]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1167,7 +1257,7 @@ func (x *ReturnReport) String() string {
 func (*ReturnReport) ProtoMessage() {}
 
 func (x *ReturnReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[13]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1180,7 +1270,7 @@ func (x *ReturnReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnReport.ProtoReflect.Descriptor instead.
 func (*ReturnReport) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{13}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{14}
 }
 
 type WorkResponse struct {
@@ -1203,7 +1293,7 @@ type WorkResponse struct {
 
 func (x *WorkResponse) Reset() {
 	*x = WorkResponse{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[14]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1215,7 +1305,7 @@ func (x *WorkResponse) String() string {
 func (*WorkResponse) ProtoMessage() {}
 
 func (x *WorkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[14]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1228,7 +1318,7 @@ func (x *WorkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkResponse.ProtoReflect.Descriptor instead.
 func (*WorkResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{14}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *WorkResponse) GetTasks() []*LeasedTask {
@@ -1296,7 +1386,7 @@ type ReportResult struct {
 
 func (x *ReportResult) Reset() {
 	*x = ReportResult{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[15]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1308,7 +1398,7 @@ func (x *ReportResult) String() string {
 func (*ReportResult) ProtoMessage() {}
 
 func (x *ReportResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[15]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1321,7 +1411,7 @@ func (x *ReportResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportResult.ProtoReflect.Descriptor instead.
 func (*ReportResult) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{15}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ReportResult) GetCall() uint64 {
@@ -1379,11 +1469,18 @@ const file_pawl_api_v1_worker_proto_rawDesc = "" +
 	"\n" +
 	"\x18pawl/api/v1/worker.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x1apawl/api/v1/function.proto\x1a\x16pawl/api/v1/task.proto\".\n" +
 	"\x12ListWorkersRequest\x12\x18\n" +
-	"\aclashes\x18< \x01(\bR\aclashes\"\x94\x01\n" +
+	"\aclashes\x18< \x01(\bR\aclashes\"\xcd\x01\n" +
 	"\x13ListWorkersResponse\x12-\n" +
 	"\aworkers\x18\x01 \x03(\v2\x13.pawl.api.v1.WorkerR\aworkers\x12\x1c\n" +
 	"\tunreached\x18\x02 \x03(\tR\tunreached\x120\n" +
-	"\aclashes\x18< \x03(\v2\x16.pawl.api.v1.StepClashR\aclashes\"\xd6\x01\n" +
+	"\aclashes\x18< \x03(\v2\x16.pawl.api.v1.StepClashR\aclashes\x127\n" +
+	"\tconflicts\x18= \x03(\v2\x19.pawl.api.v1.NameConflictR\tconflicts\"x\n" +
+	"\fNameConflict\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
+	"\x05owner\x18\x03 \x01(\tR\x05owner\x12\x14\n" +
+	"\x05other\x18\x04 \x01(\tR\x05other\x12\x14\n" +
+	"\x05build\x18\x05 \x01(\tR\x05build\"\xd6\x01\n" +
 	"\tStepClash\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x18\n" +
 	"\aworkers\x18\x02 \x03(\tR\aworkers\x12\x1f\n" +
@@ -1494,65 +1591,67 @@ func file_pawl_api_v1_worker_proto_rawDescGZIP() []byte {
 	return file_pawl_api_v1_worker_proto_rawDescData
 }
 
-var file_pawl_api_v1_worker_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_pawl_api_v1_worker_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_pawl_api_v1_worker_proto_goTypes = []any{
 	(*ListWorkersRequest)(nil),    // 0: pawl.api.v1.ListWorkersRequest
 	(*ListWorkersResponse)(nil),   // 1: pawl.api.v1.ListWorkersResponse
-	(*StepClash)(nil),             // 2: pawl.api.v1.StepClash
-	(*Worker)(nil),                // 3: pawl.api.v1.Worker
-	(*WorkRequest)(nil),           // 4: pawl.api.v1.WorkRequest
-	(*Heartbeat)(nil),             // 5: pawl.api.v1.Heartbeat
-	(*Hello)(nil),                 // 6: pawl.api.v1.Hello
-	(*HeldLease)(nil),             // 7: pawl.api.v1.HeldLease
-	(*Report)(nil),                // 8: pawl.api.v1.Report
-	(*CompleteReport)(nil),        // 9: pawl.api.v1.CompleteReport
-	(*FailReport)(nil),            // 10: pawl.api.v1.FailReport
-	(*ProgressReport)(nil),        // 11: pawl.api.v1.ProgressReport
-	(*ExtendReport)(nil),          // 12: pawl.api.v1.ExtendReport
-	(*ReturnReport)(nil),          // 13: pawl.api.v1.ReturnReport
-	(*WorkResponse)(nil),          // 14: pawl.api.v1.WorkResponse
-	(*ReportResult)(nil),          // 15: pawl.api.v1.ReportResult
-	(*timestamppb.Timestamp)(nil), // 16: google.protobuf.Timestamp
-	(*AdvanceReport)(nil),         // 17: pawl.api.v1.AdvanceReport
-	(*ReadReport)(nil),            // 18: pawl.api.v1.ReadReport
-	(*LeasedTask)(nil),            // 19: pawl.api.v1.LeasedTask
-	(*GoElsewhere)(nil),           // 20: pawl.api.v1.GoElsewhere
-	(*Journal)(nil),               // 21: pawl.api.v1.Journal
-	(*ErrorDetail)(nil),           // 22: pawl.api.v1.ErrorDetail
-	(*AdvanceResult)(nil),         // 23: pawl.api.v1.AdvanceResult
+	(*NameConflict)(nil),          // 2: pawl.api.v1.NameConflict
+	(*StepClash)(nil),             // 3: pawl.api.v1.StepClash
+	(*Worker)(nil),                // 4: pawl.api.v1.Worker
+	(*WorkRequest)(nil),           // 5: pawl.api.v1.WorkRequest
+	(*Heartbeat)(nil),             // 6: pawl.api.v1.Heartbeat
+	(*Hello)(nil),                 // 7: pawl.api.v1.Hello
+	(*HeldLease)(nil),             // 8: pawl.api.v1.HeldLease
+	(*Report)(nil),                // 9: pawl.api.v1.Report
+	(*CompleteReport)(nil),        // 10: pawl.api.v1.CompleteReport
+	(*FailReport)(nil),            // 11: pawl.api.v1.FailReport
+	(*ProgressReport)(nil),        // 12: pawl.api.v1.ProgressReport
+	(*ExtendReport)(nil),          // 13: pawl.api.v1.ExtendReport
+	(*ReturnReport)(nil),          // 14: pawl.api.v1.ReturnReport
+	(*WorkResponse)(nil),          // 15: pawl.api.v1.WorkResponse
+	(*ReportResult)(nil),          // 16: pawl.api.v1.ReportResult
+	(*timestamppb.Timestamp)(nil), // 17: google.protobuf.Timestamp
+	(*AdvanceReport)(nil),         // 18: pawl.api.v1.AdvanceReport
+	(*ReadReport)(nil),            // 19: pawl.api.v1.ReadReport
+	(*LeasedTask)(nil),            // 20: pawl.api.v1.LeasedTask
+	(*GoElsewhere)(nil),           // 21: pawl.api.v1.GoElsewhere
+	(*Journal)(nil),               // 22: pawl.api.v1.Journal
+	(*ErrorDetail)(nil),           // 23: pawl.api.v1.ErrorDetail
+	(*AdvanceResult)(nil),         // 24: pawl.api.v1.AdvanceResult
 }
 var file_pawl_api_v1_worker_proto_depIdxs = []int32{
-	3,  // 0: pawl.api.v1.ListWorkersResponse.workers:type_name -> pawl.api.v1.Worker
-	2,  // 1: pawl.api.v1.ListWorkersResponse.clashes:type_name -> pawl.api.v1.StepClash
-	16, // 2: pawl.api.v1.Worker.seen:type_name -> google.protobuf.Timestamp
-	6,  // 3: pawl.api.v1.WorkRequest.hello:type_name -> pawl.api.v1.Hello
-	8,  // 4: pawl.api.v1.WorkRequest.reports:type_name -> pawl.api.v1.Report
-	5,  // 5: pawl.api.v1.WorkRequest.heartbeat:type_name -> pawl.api.v1.Heartbeat
-	7,  // 6: pawl.api.v1.Hello.held:type_name -> pawl.api.v1.HeldLease
-	7,  // 7: pawl.api.v1.Hello.local:type_name -> pawl.api.v1.HeldLease
-	9,  // 8: pawl.api.v1.Report.complete:type_name -> pawl.api.v1.CompleteReport
-	10, // 9: pawl.api.v1.Report.fail:type_name -> pawl.api.v1.FailReport
-	11, // 10: pawl.api.v1.Report.progress:type_name -> pawl.api.v1.ProgressReport
-	12, // 11: pawl.api.v1.Report.extend:type_name -> pawl.api.v1.ExtendReport
-	13, // 12: pawl.api.v1.Report.return:type_name -> pawl.api.v1.ReturnReport
-	17, // 13: pawl.api.v1.Report.advance:type_name -> pawl.api.v1.AdvanceReport
-	18, // 14: pawl.api.v1.Report.read:type_name -> pawl.api.v1.ReadReport
-	19, // 15: pawl.api.v1.WorkResponse.tasks:type_name -> pawl.api.v1.LeasedTask
-	15, // 16: pawl.api.v1.WorkResponse.results:type_name -> pawl.api.v1.ReportResult
-	20, // 17: pawl.api.v1.WorkResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
-	21, // 18: pawl.api.v1.WorkResponse.journals:type_name -> pawl.api.v1.Journal
-	22, // 19: pawl.api.v1.ReportResult.error:type_name -> pawl.api.v1.ErrorDetail
-	23, // 20: pawl.api.v1.ReportResult.advance:type_name -> pawl.api.v1.AdvanceResult
-	21, // 21: pawl.api.v1.ReportResult.journal:type_name -> pawl.api.v1.Journal
-	4,  // 22: pawl.api.v1.WorkerService.Work:input_type -> pawl.api.v1.WorkRequest
-	0,  // 23: pawl.api.v1.WorkerService.List:input_type -> pawl.api.v1.ListWorkersRequest
-	14, // 24: pawl.api.v1.WorkerService.Work:output_type -> pawl.api.v1.WorkResponse
-	1,  // 25: pawl.api.v1.WorkerService.List:output_type -> pawl.api.v1.ListWorkersResponse
-	24, // [24:26] is the sub-list for method output_type
-	22, // [22:24] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	4,  // 0: pawl.api.v1.ListWorkersResponse.workers:type_name -> pawl.api.v1.Worker
+	3,  // 1: pawl.api.v1.ListWorkersResponse.clashes:type_name -> pawl.api.v1.StepClash
+	2,  // 2: pawl.api.v1.ListWorkersResponse.conflicts:type_name -> pawl.api.v1.NameConflict
+	17, // 3: pawl.api.v1.Worker.seen:type_name -> google.protobuf.Timestamp
+	7,  // 4: pawl.api.v1.WorkRequest.hello:type_name -> pawl.api.v1.Hello
+	9,  // 5: pawl.api.v1.WorkRequest.reports:type_name -> pawl.api.v1.Report
+	6,  // 6: pawl.api.v1.WorkRequest.heartbeat:type_name -> pawl.api.v1.Heartbeat
+	8,  // 7: pawl.api.v1.Hello.held:type_name -> pawl.api.v1.HeldLease
+	8,  // 8: pawl.api.v1.Hello.local:type_name -> pawl.api.v1.HeldLease
+	10, // 9: pawl.api.v1.Report.complete:type_name -> pawl.api.v1.CompleteReport
+	11, // 10: pawl.api.v1.Report.fail:type_name -> pawl.api.v1.FailReport
+	12, // 11: pawl.api.v1.Report.progress:type_name -> pawl.api.v1.ProgressReport
+	13, // 12: pawl.api.v1.Report.extend:type_name -> pawl.api.v1.ExtendReport
+	14, // 13: pawl.api.v1.Report.return:type_name -> pawl.api.v1.ReturnReport
+	18, // 14: pawl.api.v1.Report.advance:type_name -> pawl.api.v1.AdvanceReport
+	19, // 15: pawl.api.v1.Report.read:type_name -> pawl.api.v1.ReadReport
+	20, // 16: pawl.api.v1.WorkResponse.tasks:type_name -> pawl.api.v1.LeasedTask
+	16, // 17: pawl.api.v1.WorkResponse.results:type_name -> pawl.api.v1.ReportResult
+	21, // 18: pawl.api.v1.WorkResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
+	22, // 19: pawl.api.v1.WorkResponse.journals:type_name -> pawl.api.v1.Journal
+	23, // 20: pawl.api.v1.ReportResult.error:type_name -> pawl.api.v1.ErrorDetail
+	24, // 21: pawl.api.v1.ReportResult.advance:type_name -> pawl.api.v1.AdvanceResult
+	22, // 22: pawl.api.v1.ReportResult.journal:type_name -> pawl.api.v1.Journal
+	5,  // 23: pawl.api.v1.WorkerService.Work:input_type -> pawl.api.v1.WorkRequest
+	0,  // 24: pawl.api.v1.WorkerService.List:input_type -> pawl.api.v1.ListWorkersRequest
+	15, // 25: pawl.api.v1.WorkerService.Work:output_type -> pawl.api.v1.WorkResponse
+	1,  // 26: pawl.api.v1.WorkerService.List:output_type -> pawl.api.v1.ListWorkersResponse
+	25, // [25:27] is the sub-list for method output_type
+	23, // [23:25] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_worker_proto_init() }
@@ -1563,7 +1662,7 @@ func file_pawl_api_v1_worker_proto_init() {
 	file_pawl_api_v1_common_proto_init()
 	file_pawl_api_v1_function_proto_init()
 	file_pawl_api_v1_task_proto_init()
-	file_pawl_api_v1_worker_proto_msgTypes[8].OneofWrappers = []any{
+	file_pawl_api_v1_worker_proto_msgTypes[9].OneofWrappers = []any{
 		(*Report_Complete)(nil),
 		(*Report_Fail)(nil),
 		(*Report_Progress)(nil),
@@ -1578,7 +1677,7 @@ func file_pawl_api_v1_worker_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pawl_api_v1_worker_proto_rawDesc), len(file_pawl_api_v1_worker_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   16,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

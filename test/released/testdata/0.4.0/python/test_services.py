@@ -107,3 +107,28 @@ def test_a_worker_with_a_domain_changes_the_options_of_a_step(server):
         with pawl.Worker(payout, transfer, client=client, domain="eu"), pytest.raises(pawl.ExecutionFailed):
             client.start(payout.options(domains={"*": "eu"})).result(60)
     assert len(attempts) == 1, "the transfer was repeated"
+
+
+def test_the_only_domain_changes_the_options_of_a_step(server):
+    """steps.md: a worker registers the options that its steps declare."""
+    attempts = []
+
+    def program(retries):
+        @pawl.step(retries=retries)
+        def wire() -> None:
+            attempts.append(retries)
+            raise ConnectionError("the response was lost")
+
+        @pawl.function
+        def settle() -> None:
+            wire()
+
+        return settle, wire
+
+    with pawl.Client(server["addr"]) as client:
+        pawl.register(*program(retries=1), client=client)
+        for retries in (1, 0):
+            settle, wire = program(retries)
+            with pawl.Worker(settle, wire, client=client, domain="eu"), pytest.raises(pawl.ExecutionFailed):
+                client.start(settle.options(domains={"*": "eu"})).result(60)
+    assert attempts == [1, 1, 0]

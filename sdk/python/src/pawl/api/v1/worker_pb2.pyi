@@ -16,14 +16,30 @@ class ListWorkersRequest(_message.Message):
     def __init__(self, clashes: bool = ...) -> None: ...
 
 class ListWorkersResponse(_message.Message):
-    __slots__ = ("workers", "unreached", "clashes")
+    __slots__ = ("workers", "unreached", "clashes", "conflicts")
     WORKERS_FIELD_NUMBER: _ClassVar[int]
     UNREACHED_FIELD_NUMBER: _ClassVar[int]
     CLASHES_FIELD_NUMBER: _ClassVar[int]
+    CONFLICTS_FIELD_NUMBER: _ClassVar[int]
     workers: _containers.RepeatedCompositeFieldContainer[Worker]
     unreached: _containers.RepeatedScalarFieldContainer[str]
     clashes: _containers.RepeatedCompositeFieldContainer[StepClash]
-    def __init__(self, workers: _Optional[_Iterable[_Union[Worker, _Mapping]]] = ..., unreached: _Optional[_Iterable[str]] = ..., clashes: _Optional[_Iterable[_Union[StepClash, _Mapping]]] = ...) -> None: ...
+    conflicts: _containers.RepeatedCompositeFieldContainer[NameConflict]
+    def __init__(self, workers: _Optional[_Iterable[_Union[Worker, _Mapping]]] = ..., unreached: _Optional[_Iterable[str]] = ..., clashes: _Optional[_Iterable[_Union[StepClash, _Mapping]]] = ..., conflicts: _Optional[_Iterable[_Union[NameConflict, _Mapping]]] = ...) -> None: ...
+
+class NameConflict(_message.Message):
+    __slots__ = ("kind", "name", "owner", "other", "build")
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    OWNER_FIELD_NUMBER: _ClassVar[int]
+    OTHER_FIELD_NUMBER: _ClassVar[int]
+    BUILD_FIELD_NUMBER: _ClassVar[int]
+    kind: str
+    name: str
+    owner: str
+    other: str
+    build: str
+    def __init__(self, kind: _Optional[str] = ..., name: _Optional[str] = ..., owner: _Optional[str] = ..., other: _Optional[str] = ..., build: _Optional[str] = ...) -> None: ...
 
 class StepClash(_message.Message):
     __slots__ = ("queue", "workers", "step_worker", "unrestricted_tasks", "in_workflow", "defaults_in_code")

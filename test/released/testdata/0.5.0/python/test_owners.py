@@ -1,0 +1,118 @@
+"""Deployments of 0.5.0 in which several programs or builds declare one name."""
+
+import os
+import subprocess
+import threading
+from collections.abc import Iterator
+
+import pytest
+
+import pawl
+
+
+@pytest.fixture
+def address() -> Iterator[str]:
+    """A server for one test, because names keep their owners. It runs until its input closes."""
+    command = [os.environ["PAWL_BINARY"], "sandbox", "--nodes", "1", "--profile", "wan"]
+    command += ["--", "sh", "-c", "echo $PAWL_ADDR; cat"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
+        yield process.stdout.readline().strip()
+
+
+def cli(address: str, *arguments: str) -> str:
+    command = [os.environ["PAWL_BINARY"], *arguments, "--address", address]
+    result = subprocess.run(command, capture_output=True, text=True, timeout=120)
+    assert result.returncode == 0, result.stdout + result.stderr
+    return result.stdout + result.stderr
+
+
+def reporting(name: str, code: str):
+    """Returns a step that reports which code has run."""
+
+    def body() -> str:
+        return code
+
+    return pawl.step(name=name)(body)
+
+
+def calling(name: str, step):
+    def body() -> str:
+        return step()
+
+    return pawl.function(name=name)(body)
+
+
+def test_the_first_build_adopts_its_stopped_workers(address: str) -> None:
+    """builds.md: "Include all your functions in the first build"."""
+    old, new = reporting("notify", "old"), reporting("notify", "shop/1")
+    with pawl.Client(address) as client:
+        for functions in (["checkout", "preorder"], ["checkout"]):
+            with pawl.Worker(*[calling(name, old) for name in functions], old, client=client):
+                assert client.start(old).result(60) == "old"
+        with pawl.Worker(calling("checkout", new), new, client=client, build="shop/1"):
+            cli(address, "build", "promote", "shop/1", "--force")
+            assert client.start(new).result(60) == "shop/1"
+
+
+def test_a_build_takes_the_step_of_a_stopped_worker(address: str) -> None:
+    old, new = reporting("notify", "old"), reporting("notify", "shop/1")
+    with pawl.Client(address) as client:
+        with pawl.Worker(calling("digest", old), old, client=client):
+            assert client.start(old).result(60) == "old"
+        with pawl.Worker(calling("checkout", new), new, client=client, build="shop/1"):
+            assert "other workers keep" not in cli(address, "build", "promote", "shop/1", "--force")
+            assert client.start(new).result(60) == "shop/1"
+
+
+def test_a_saga_keeps_the_build_of_its_first_remote_call(address: str) -> None:
+    reserve, reserved = pawl.remote_step("reserve", str), threading.Event()
+
+    @pawl.step
+    def refund() -> None:
+        pass
+
+    @pawl.step(compensation=refund)
+    def charge() -> None:
+        pass
+
+    @pawl.step
+    def report() -> None:
+        reserved.set()
+
+    @pawl.function
+    def checkout() -> list[str]:
+        charge()
+        first = reserve()
+        report()
+        pawl.wait_for("go")
+        return [first, reserve()]
+
+    with (
+        pawl.Client(address) as client,
+        pawl.Worker(checkout, charge, refund, report, client=client),
+        pawl.Worker(reporting("reserve", "stock/1"), client=client, build="stock/1"),
+        pawl.Worker(reporting("reserve", "stock/2"), client=client, build="stock/2"),
+    ):
+        cli(address, "build", "promote", "stock/1", "--force")
+        run = client.start(checkout)
+        assert reserved.wait(60)
+        cli(address, "build", "promote", "stock/2", "--force")
+        run.signal("go")
+        first, second = run.result(60)
+        assert first == second, f"the second call ran on {second}"
+
+
+def test_a_worker_with_a_domain_adds_a_trigger(address: str) -> None:
+    """functions.md: "A new trigger starts executions without a domain"."""
+
+    def report(**options):
+        def body() -> None:
+            pass
+
+        return pawl.function(name="report", **options)(body)
+
+    with pawl.Client(address) as client, pawl.Worker(report(), client=client):
+        client.start(report()).result(60)
+        with pawl.Worker(report(cron="0 3 * * *"), client=client, domain="laptop"):
+            client.start(report().options(domains={"*": "laptop"})).result(60)
+        assert "report" in cli(address, "schedule", "list", "-o", "json"), "the trigger was skipped"
