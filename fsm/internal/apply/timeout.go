@@ -101,6 +101,9 @@ func fireExecution(s *state.State, e *state.Execution, k state.DueKey, o state.O
 		dispatch.ArmExecution(s, e)
 		return
 	}
+	if dispatch.PostponeTimeLimit(s, e) {
+		return
+	}
 	r := flow.Enter(s, e)
 	flow.End(s, r, types.TimedOut, command.Join("Workflow timed out after ", command.Itoa(int64(s.Now-began)/1000), " seconds. Timeout configured as ",
 		command.Itoa(p.TimeoutSeconds), " seconds. Timeout policy configured to TIME_OUT_WF"), state.Ending{})

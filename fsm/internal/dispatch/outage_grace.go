@@ -23,6 +23,9 @@ const GraceIsBounded = command.Version18
 
 // ApplyOutage records the outage or the election that an entry reports. term is nil unless the entry begins a term.
 func ApplyOutage(s *state.State, o command.Outage, term *command.BeginTerm) {
+	if term != nil && s.TimeLimitsHeldUntil == heldUntilFirstTerm {
+		beginCatchUp(s)
+	}
 	switch {
 	case !s.Since(GraceIsBounded):
 		if o.End != 0 {

@@ -162,6 +162,9 @@ func PauseAllQueues(s *state.State, c *command.PauseDispatch) (command.Result, *
 			names = append(names, q.Name)
 		}
 	}
+	if c.Resume && s.DispatchPaused {
+		beginCatchUp(s)
+	}
 	s.DispatchPaused = !c.Resume
 	for _, name := range names {
 		if _, rej := setQueuePaused(s, name, !c.Resume); rej != nil {

@@ -30,8 +30,9 @@ const (
 )
 
 // SetWorkIDFromKey replaces the identity of an execution that is about to be added, if its key identifies its work.
-// caller is nil unless another execution starts it. A child whose key has a holder must keep the identity from its call.
-func SetWorkIDFromKey(s *state.State, e *state.Execution, definition string, strategy command.Strategy, caller *state.Execution) {
+// caller is nil unless another execution starts it. A child whose key has a holder must keep the identity from its call,
+// unless it replaces that holder under the forward-only rules. replaced is then the holder's identity, and otherwise zero.
+func SetWorkIDFromKey(s *state.State, e *state.Execution, definition string, strategy command.Strategy, caller *state.Execution, replaced command.WorkID) {
 	if e.IdempotencyKey == "" || s.ValueSecret == "" || !s.Since(KeysIdentifyWork) {
 		return
 	}
@@ -43,7 +44,7 @@ func SetWorkIDFromKey(s *state.State, e *state.Execution, definition string, str
 		return
 	case root != nil && s.CreatedAt(root.ID) < history.Upgraded: // the original cluster may have issued keys under the old rule
 		return
-	case !byRequest && (strategy == command.FailOnRunning || s.Keys.Has(key)): // the key may be in use for the second time
+	case !byRequest && replaced.IsZero() && (strategy == command.FailOnRunning || s.Keys.Has(key)): // the key may be in use for the second time
 		return
 	}
 	bucket := generationBucket(state.KeyTerm(key.Name, key.Key))
@@ -66,7 +67,7 @@ func SetWorkIDFromKey(s *state.State, e *state.Execution, definition string, str
 		incarnation = uint64(state.IDIncarnation(root.ID))
 	}
 	name := command.Join(s.ValueSecret, state.StartKeyText(key.Name, key.Key))
-	SetWorkID(s, e, DeriveWorkID(command.WorkID{}, WorkOfKey, name, g.Number, uint64(history.Losses), outlived, incarnation))
+	SetWorkID(s, e, DeriveWorkID(replaced, WorkOfKey, name, g.Number, uint64(history.Losses), outlived, incarnation))
 }
 
 // RenewReclaimedWorkID gives a refused execution that takes its key back the identity of a new start. Another execution
@@ -77,7 +78,7 @@ func RenewReclaimedWorkID(s *state.State, e *state.Execution) {
 	}
 	old := e.Work()
 	s.Link(e, func(l *state.Links) { l.Work = command.WorkID{} })
-	if SetWorkIDFromKey(s, e, s.PlanOf(e).Name, command.ReturnExisting, s.ParentOf(e)); e.Lineage().Work.IsZero() {
+	if SetWorkIDFromKey(s, e, s.PlanOf(e).Name, command.ReturnExisting, s.ParentOf(e), command.WorkID{}); e.Lineage().Work.IsZero() {
 		SetWorkID(s, e, DeriveWorkID(old, WorkOfKey, ""))
 	}
 }

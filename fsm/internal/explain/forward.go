@@ -47,6 +47,9 @@ func (x *Explainer) forwardStall(e *state.Execution, t *state.Task) (inBackoff b
 	} else if t.Place == state.PlaceDelayed && t.Ready-t.Scheduled >= state.MinStallBackoff && !e.Stopping() {
 		r.Until, r.Text = t.Ready, command.Join(r.Text, ", and is tried again", x.in(t.Ready))
 	}
+	if e.Due.At != 0 && !e.Stopping() && !e.Compensating() {
+		r.Text = command.Join(r.Text, ". Its time limit expires", x.in(e.Due.At), ", and it then compensates")
+	}
 	if !m.Retry && x.S.CallOf(t).Call.Kind == def.CallChild && dispatch.IsMethodName(x.S, m.Name) {
 		r.Text = command.Join(r.Text, ". The entity's state lacks the changes of the unfinished method, and a supplied result does not add them. If you supply one, also correct the state with `pawl entity set`")
 	}

@@ -47,8 +47,8 @@ func startChild(s *state.State, r *state.Run, t *state.Task, n *def.Node) {
 	}
 	MarkCompensable(s, r.E, t, x)
 	dispatch.SetWorkID(s, x, ChildWork(s, r.E, t))
-	if !args.KeyIsUsed || !s.Since(dispatch.UsedKeysIdentifyNoWork) {
-		dispatch.SetWorkIDFromKey(s, x, p.Compiled.Name, args.Strategy, r.E)
+	if !args.KeyIsUsed || !args.Replaces.IsZero() || !s.Since(dispatch.UsedKeysIdentifyNoWork) {
+		dispatch.SetWorkIDFromKey(s, x, p.Compiled.Name, args.Strategy, r.E, args.Replaces)
 	}
 	inheritIdentity(s, r.E, t, x, args.Shown)
 	t.Input = state.RawData(args.Shown)

@@ -115,7 +115,7 @@ func CheckStartProof(s *state.State, c *state.Change) *command.Rejection {
 // SetStartContext sets the work identity, the request context and the tool call of the draft.
 func SetStartContext(s *state.State, c *state.Change) {
 	dispatch.SetWorkID(s, c.E, c.Start.Work)
-	dispatch.SetWorkIDFromKey(s, c.E, c.Start.Compiled.Name, c.Start.Request.Strategy, c.Start.Caller)
+	dispatch.SetWorkIDFromKey(s, c.E, c.Start.Compiled.Name, c.Start.Request.Strategy, c.Start.Caller, command.WorkID{})
 	pinReusableKey(s, c.E, c.Start.Request.Strategy)
 	setRequestContext(s, c.E, c.Start.Request.Context)
 	registry.SetToolCall(s, c.E, c.Start.Request.Tool)

@@ -26,6 +26,7 @@ func resolveChildKey(s *state.State, e *state.Execution, t *state.Task, p *def.P
 	starter, exists := s.FindTask(x.Parent)
 	switch own := x.Parent.Exec == e.ID && exists && starter.Node == t.Node; {
 	case replacesHolder(s, e, t, x):
+		a.Replaces = x.Work()
 	case own && e.ForwardOnly() && !LeftNothing(s, x):
 		a.Join = holder
 	case own && x.Status.Terminal(): // a retry resumes or replaces the call's own child

@@ -129,5 +129,6 @@ type ChildArgs struct {
 	AnyVersion bool
 	// KeyIsUsed means that an execution has the key, and KeepsFailure that the task takes it over without resuming it.
 	KeyIsUsed, KeepsFailure bool
-	Question                string // the reason why the call is parked
+	Replaces                command.WorkID // the work of the forward-only execution whose key the child takes, or zero
+	Question                string         // the reason why the call is parked
 }

@@ -71,6 +71,8 @@ type Scalars struct {
 	KeyHistory  *KeyHistory // nil until its first event
 	// DispatchPaused means that new queues begin paused; see command.PauseDispatch.
 	DispatchPaused bool
+	// TimeLimitsHeldUntil postpones the time limits of forward-only executions; see dispatch.PostponeTimeLimit.
+	TimeLimitsHeldUntil types.Millis
 	// Access is nil until the cluster requires its key.
 	Access *AccessSettings
 	// Grace is nil until the first outage from dispatch.GraceIsBounded on.
@@ -123,6 +125,7 @@ func (s *Scalars) Fields(f *store.Codec) {
 	store.Optional(f, 113, &s.ParkedResolution, (*ParkedResolution).fields)
 	store.Optional(f, 120, &s.KeyHistory, (*KeyHistory).fields)
 	store.Optional(f, 130, &s.Grace, (*GraceState).fields)
+	store.Signed(f, 131, &s.TimeLimitsHeldUntil)
 }
 
 func (s Scalars) hash() store.Digest {
