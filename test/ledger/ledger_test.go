@@ -17,13 +17,14 @@ import (
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	"github.com/pawlhq/pawl/test/ledger/forward"
+	"github.com/pawlhq/pawl/test/ledger/owners"
 )
 
 var (
 	serverBinary = flag.String("pawl", "", "the pawl binary")
 	languageList = flag.String("languages", "", "go, python, typescript or json, separated by spaces or commas; all by default")
 	seedList     = flag.String("seeds", "", "seeds, separated by spaces or commas; by default, PAWL_RUNS seeds from PAWL_SEED")
-	familyList   = flag.String("families", "", "general, forward, builds, keys, backlog, method or fields, separated by spaces or commas; by default, general, forward and a sample of the others")
+	familyList   = flag.String("families", "", "general, forward, owners, builds, keys, backlog, method or fields, separated by spaces or commas; by default, general, forward and a sample of the others")
 	archiveList  = flag.String("archive", "go json", "the languages whose clusters archive every finished execution after a second")
 	maxShrunk    = flag.Int("shrink", 2, "the number of failures to shrink in each language")
 	idleTimeout  = flag.Duration("idle", testwait.Timeout, "the time after which a scenario without progress fails")
@@ -41,6 +42,8 @@ const (
 	buildSampleRatio = 5
 	// keySampleRatio does the same for the family keys, so that CI's sample has each of its variants once.
 	keySampleRatio = sampleSeeds / keyVariants
+	// ownerSampleRatio does the same for the family owners, which starts a cluster for each scenario.
+	ownerSampleRatio = sampleSeeds / owners.SampleSeeds
 )
 
 // sampledBuildFault limits a default run to one round with builds in each SDK.
@@ -74,7 +77,18 @@ func TestLedger(t *testing.T) {
 		t.Skip(`run "make ledger"`)
 	}
 	seeds, dir := chooseSeeds(t), t.TempDir()
-	for _, language := range fields(cmp.Or(*languageList, "go python typescript json")) {
+	languages := fields(cmp.Or(*languageList, "go python typescript json"))
+	if slices.Contains(languages, "go") && (*familyList == "" || slices.Contains(fields(*familyList), "owners")) {
+		sample := seeds
+		if *familyList == "" {
+			sample = seeds[:len(seeds)/ownerSampleRatio]
+		}
+		t.Run("owners", func(t *testing.T) { owners.Run(t, owners.Config{Server: *serverBinary, Idle: *idleTimeout}, sample) })
+	}
+	if *familyList == "owners" {
+		return
+	}
+	for _, language := range languages {
 		t.Run(language, func(t *testing.T) {
 			target := prepare(t, language, dir)
 			var background sync.WaitGroup
@@ -150,7 +164,7 @@ func chooseScenarios(t *testing.T, language string, seeds []uint64) (scenarios [
 			switch {
 			case family == "general":
 				scenarios = append(scenarios, generate(s, language == "json"))
-			case family == "forward": // It has its own scenarios.
+			case family == "forward", family == "owners": // They have their own scenarios.
 			case family == "builds":
 				if language != "json" && (*familyList != "" || i < len(seeds)/buildSampleRatio && buildFault(s) == sampledBuildFault[language]) {
 					scenarios = append(scenarios, generateBuilds(s))
@@ -160,7 +174,7 @@ func chooseScenarios(t *testing.T, language string, seeds []uint64) (scenarios [
 					scenarios = append(scenarios, generateKeys(s))
 				}
 			case scriptFamilies[family].generate == nil:
-				t.Fatalf("the family is %q, want general, forward, builds, keys, backlog, method or fields", family)
+				t.Fatalf("the family is %q, want general, forward, owners, builds, keys, backlog, method or fields", family)
 			case language != "json" && (*familyList != "" || i < len(seeds)*scriptFamilies[family].sample/defaultSeeds):
 				scenarios = append(scenarios, generateScript(family, s))
 			}

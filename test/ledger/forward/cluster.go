@@ -2,12 +2,9 @@ package forward
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
-	"log/slog"
 	"net/http"
-	"os/exec"
 	"slices"
 	"strings"
 	"sync"
@@ -15,11 +12,10 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/internal/syncx"
-	"github.com/pawlhq/pawl/internal/testlog"
 	"github.com/pawlhq/pawl/internal/testwait"
-	"github.com/pawlhq/pawl/jepsen/fleet"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/test/ledger/sandbox"
 )
 
 const (
@@ -31,9 +27,9 @@ const (
 	resumeInterval = 5 * time.Second
 )
 
-// cluster is a process of "pawl sandbox --skip-time". It archives finished executions after a second.
+// cluster is a sandbox that archives finished executions after a second.
 type cluster struct {
-	Addr, Conductor, Control string
+	sandbox.Sandbox
 
 	t      *testing.T
 	nodes  int
@@ -41,20 +37,9 @@ type cluster struct {
 }
 
 func startCluster(t *testing.T, binary string, nodes int) *cluster {
-	cmd := exec.Command(binary, "sandbox", "--skip-time", "--profile", "lan", "--nodes", fmt.Sprint(nodes))
-	cmd.Env, cmd.Stderr = new(fleet.Fleet).Environment(), testlog.File(t, "sandbox")
-	stdin, err := cmd.StdinPipe()
-	must(t, err)
-	stdout, err := cmd.StdoutPipe()
-	must(t, err)
-	must(t, cmd.Start())
-	t.Cleanup(func() { stdin.Close(); must(t, cmd.Wait()) })
 	c := &cluster{t: t, nodes: nodes}
-	must(t, json.NewDecoder(stdout).Decode(c))
-	c.client, err = pawl.Dial(t.Context(), pawl.WithAddresses(strings.Split(c.Addr, ",")...), pawl.WithLogger(slog.New(slog.DiscardHandler)))
-	must(t, err)
-	t.Cleanup(c.client.Close)
-	_, err = c.client.Retention().SetMemory(t.Context(), &apiv1.SetMemoryRequest{Seconds: 1})
+	c.Sandbox, c.client = sandbox.Start(t, binary, nodes)
+	_, err := c.client.Retention().SetMemory(t.Context(), &apiv1.SetMemoryRequest{Seconds: 1})
 	must(t, err)
 	return c
 }

@@ -1,0 +1,44 @@
+// Package sandbox starts in-memory clusters whose clock a test can skip. Only the families of the ledger test call it.
+package sandbox
+
+import (
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/pawlhq/pawl/internal/testlog"
+	"github.com/pawlhq/pawl/jepsen/fleet"
+	pawl "github.com/pawlhq/pawl/sdk"
+)
+
+// Sandbox is a process of "pawl sandbox --skip-time".
+type Sandbox struct {
+	// Addr lists the client addresses. Conductor and Control are the URLs of the REST API and of the control API.
+	Addr, Conductor, Control string
+}
+
+// Start starts a sandbox and connects a client to it. Both stop when the test ends.
+func Start(t *testing.T, binary string, nodes int) (s Sandbox, client *pawl.Client) {
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	cmd := exec.Command(binary, "sandbox", "--skip-time", "--profile", "lan", "--nodes", fmt.Sprint(nodes))
+	cmd.Env, cmd.Stderr = new(fleet.Fleet).Environment(), testlog.File(t, "sandbox")
+	stdin, err := cmd.StdinPipe()
+	must(err)
+	stdout, err := cmd.StdoutPipe()
+	must(err)
+	must(cmd.Start())
+	t.Cleanup(func() { stdin.Close(); must(cmd.Wait()) })
+	must(json.NewDecoder(stdout).Decode(&s))
+	client, err = pawl.Dial(t.Context(), pawl.WithAddresses(strings.Split(s.Addr, ",")...), pawl.WithLogger(slog.New(slog.DiscardHandler)))
+	must(err)
+	t.Cleanup(client.Close)
+	return s, client
+}
