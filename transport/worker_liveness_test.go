@@ -278,8 +278,8 @@ func TestPunctualWorkerCausesNoAdditionalCommands(t *testing.T) {
 			r.send(&apiv1.WorkRequest{Reports: []*apiv1.Report{{TaskId: task.TaskId, Lease: task.Lease, What: &apiv1.Report_Extend{}}}})
 			r.receive()
 		}
-		if synctest.Wait(); commands != 6 {
-			r.t.Errorf("got %d commands, want one start and 5 renewals", commands)
+		if synctest.Wait(); commands != 7 {
+			r.t.Errorf("got %d commands, want the record of the program, one start and 5 renewals", commands)
 		}
 	})
 }

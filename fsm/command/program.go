@@ -43,9 +43,16 @@ func (p *Program) ID() uint64 {
 
 // RecordProgram records that a worker of a program is connected. Only nodes propose it. Result.Ignored means that State
 // has no space for another program.
-type RecordProgram struct{ Program }
+type RecordProgram struct {
+	Program
+	// Connects means that the worker has just connected. If its program was replaced, that is a rollback.
+	Connects bool
+}
 
-func (c *RecordProgram) fields(f *store.Codec) { c.Fields(f) }
+func (c *RecordProgram) fields(f *store.Codec) {
+	c.Fields(f)
+	f.Flag(20, &c.Connects)
+}
 
 func (c *RecordProgram) validate() *Rejection {
 	const maxNames = 2 * MaxQueuesPerWorker // A stream also lists the functions of its worker's other streams.

@@ -93,6 +93,26 @@ func TestRetainedBuildRunsOnlyTheRetriesAndCompensationsOfItsCalls(t *testing.T)
 	w.wantDrained("stock/2", true)
 }
 
+func TestMoveLeavesTheWorkOfAnotherOwner(t *testing.T) {
+	for _, owner := range []command.Queue{"stock/1:", ""} {
+		w := newBuildRig(t)
+		if owner != "" {
+			w.deploy("stock/1", "pay", "undo")
+		}
+		w.deploy("shop/1", "f.v1")
+		f := w.run("shop/1:f.v1")
+		f.record(throughQueue(declaresUndo("pay")))
+		w.failLease(w.mustPoll(owner+"pay"), false)
+		w.must(buildWith("shop/2", "f.v1", "pay", "undo"))
+		w.must(&command.PromoteBuild{Build: "shop/2", Percent: 100, Foreign: []string{"pay", "undo"}})
+		w.must(&command.UpgradeExecution{Exec: f.id, Build: "shop/2"})
+		w.tick(2000)
+		w.succeed(owner + "pay")
+		w.leaseFrom("shop/2:f.v1").then(command.ThenFail)
+		w.succeed(owner + "undo")
+	}
+}
+
 // Such a promotion is accepted only because the saga retains the build.
 func TestSagaFinishesARemovedStepOnItsRetainedBuild(t *testing.T) {
 	w := newBuildRig(t)
@@ -113,7 +133,7 @@ func TestNewerCodeReplacesAProgram(t *testing.T) {
 	w.must(programWith("shop", "buy.v2"))
 	w.must(programWith("shop", "buy.v2", "pay")) // another stream
 	w.wantPrograms("mail", "shop", "shop")
-	w.must(programWith("shop-old", "buy.v1", "preorder.v1", "notify")) // a rollback
+	w.must(programWith("shop-old", "buy.v1", "preorder.v1", "notify")) // a slow deployment
 	w.wantPrograms("mail", "shop", "shop", "shop-old")
 	w.tick(build.ProgramAbsence + 1)
 	w.must(programWith("shop-old", "buy.v1", "preorder.v1", "notify"))
@@ -122,6 +142,16 @@ func TestNewerCodeReplacesAProgram(t *testing.T) {
 	if w.wantPrograms("mail", "shop-old"); w.a.Programs.Len() != 2 {
 		t.Errorf("got %d rows, want the replaced programs to be deleted", w.a.Programs.Len())
 	}
+}
+
+func TestRollbackReplacesTheNewerProgram(t *testing.T) {
+	w := newTwin(t)
+	old := programWith("old", "buy.v1", "pay")
+	old.Connects = true
+	w.must(old)
+	w.must(programWith("new", "buy.v1", "pay", "notify"))
+	w.must(old)
+	w.wantPrograms("old")
 }
 
 func TestFullTableOfProgramsKeepsTheOwners(t *testing.T) {

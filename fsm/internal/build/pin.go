@@ -1,7 +1,6 @@
 package build
 
 import (
-	"cmp"
 	"math"
 	"slices"
 
@@ -83,21 +82,6 @@ func RetainForAttempt(s *state.State, e *state.Execution, t *state.Task) {
 	}
 }
 
-// RetainForCompensation selects the build for a compensation that the task source is about to record, and makes e depend
-// on it, because the next build may not declare that step. It prefers the build that has run source.
-func RetainForCompensation(s *state.State, e *state.Execution, source *state.Task, row *state.RecordedCompensation) {
-	if !s.HasBuilds() {
-		return
-	}
-	step := routedStepOf(s, e, row)
-	build := buildOfStep(s, e, step)
-	if step != "" && s.Since(command.RecordedOwners) {
-		row.Build = cmp.Or(keptBuild(s, e, buildOfAttempt(s, source, s.NodeOf(e, source.Node).Queue()), step), build)
-		build = row.Build
-	}
-	retainBuild(s, e, build)
-}
-
 // retainBuild makes an execution that the caller may change depend on a build.
 func retainBuild(s *state.State, e *state.Execution, name string) {
 	if name != "" && name != e.Build() && !slices.Contains(e.Pin().Retained, name) {
@@ -120,7 +104,7 @@ func AdoptExecution(s *state.State, e *state.Execution) *state.Execution {
 			break
 		}
 		step := routedStepOf(s, e, &row)
-		if app := s.OwnerOf(state.CodeName{Name: step, Step: true}); app != "" && usedBuildWith(s, e, step) == "" {
+		if app := s.OwnerOf(state.CodeName{Name: step, Step: true}); app != "" && (command.IsNoBuild(row.Build) || row.Build == "" && usedBuildWith(s, e, step) == "") {
 			e = s.Executions.Mut(e)
 			retainBuild(s, e, NoBuildOf(app))
 		}

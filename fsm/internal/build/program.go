@@ -44,8 +44,7 @@ func CommonFunction(a, b *command.Program) string {
 	return ""
 }
 
-// Follows reports whether next has appeared after the last record of old, or has stayed while old was absent. The second
-// case is a rollback.
+// Follows reports whether next has appeared after the last record of old, or has stayed while old was absent.
 func Follows(next, old *state.RecordedProgram) bool {
 	return next.First > old.Last || next.Seen > old.Seen+ProgramAbsence
 }
@@ -113,4 +112,21 @@ func BelongsTo(s *state.State, p *command.Program, app string) bool {
 		names = p.Steps
 	}
 	return slices.ContainsFunc(names, func(queue string) bool { return QueueOwner(s, queue) == app })
+}
+
+// OtherProgramHas reports whether a current program that does not belong to an application declares a step.
+func OtherProgramHas(s *state.State, app, step string) bool {
+	var history *ProgramHistory // Most steps have no such program, so it is read only when needed.
+	for _, p := range s.Programs.All() {
+		if p.InDomain || !ProgramHas(&p.Program, state.CodeName{Name: step, Step: true}) || BelongsTo(s, &p.Program, app) {
+			continue
+		}
+		if history == nil {
+			history = new(ReadProgramHistory(s))
+		}
+		if !history.IsReplaced(&p) {
+			return true
+		}
+	}
+	return false
 }

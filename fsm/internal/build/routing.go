@@ -34,62 +34,15 @@ func OfTask(s *state.State, e *state.Execution, t *state.Task, n *def.Node) stri
 		return e.Build()
 	}
 	if s.Since(command.RecordedOwners) {
-		if build := buildOfEarlierWork(s, e, t, n.Queue()); build != "" {
+		switch build := buildOfEarlierWork(s, e, t, n.Queue()); build {
+		case "":
+		case unownedPlain:
+			return ""
+		default:
 			return build
 		}
 	}
 	return buildOfStep(s, e, n.Queue())
-}
-
-// buildOfEarlierWork returns the build that e has retained for a retry or a compensation, or "".
-func buildOfEarlierWork(s *state.State, e *state.Execution, t *state.Task, step string) string {
-	if len(e.Pin().Retained) == 0 {
-		return ""
-	}
-	if t.Queue != 0 && (t.Retry > 0 || t.Polls > 0) {
-		return keptBuild(s, e, buildOfAttempt(s, t, step), step)
-	}
-	if previous, ok := s.Tasks.Get(types.TaskID{Exec: e.ID, Serial: t.RetriedOf}); ok && previous.Queue != 0 {
-		return keptBuild(s, e, buildOfAttempt(s, previous, step), step)
-	}
-	if row, ok := s.Compensations.Get(e.CompensationKey(state.RunningCompensation)); ok && e.IsCompensation(t) {
-		return buildOfCompensation(s, e, &row, step)
-	}
-	return ""
-}
-
-// buildOfAttempt returns the build in whose queue an attempt of a step was placed, or "" if the step has no owner.
-func buildOfAttempt(s *state.State, t *state.Task, step string) string {
-	if q, ok := s.Queues.Get(t.Queue); ok && q.Build != "" {
-		return q.Build
-	}
-	if app := s.OwnerOf(state.CodeName{Name: step, Step: true}); app != "" && t.Queue != 0 {
-		return NoBuildOf(app)
-	}
-	return ""
-}
-
-// buildOfCompensation returns the build that e keeps for a recorded compensation, or "".
-func buildOfCompensation(s *state.State, e *state.Execution, row *state.RecordedCompensation, step string) string {
-	if row.Build == "" { // The step had no owner, or the row is older than RecordedOwners.
-		return usedBuildWith(s, e, step)
-	}
-	return keptBuild(s, e, row.Build, step)
-}
-
-// keptBuild returns the build of e that continues the work of the build used, or "". That is another build of the same
-// application if an operator has moved e.
-func keptBuild(s *state.State, e *state.Execution, used, step string) string {
-	if own := ownBuildWith(s, e, step); own != "" {
-		return own
-	}
-	kept := ""
-	for _, build := range e.Pin().Retained {
-		if (build == used || kept == "" && ApplicationOf(build) == ApplicationOf(used)) && declaresStep(s, build, step) {
-			kept = build
-		}
-	}
-	return kept
 }
 
 // callerServes reports whether the program that has made a call also serves its step.
@@ -117,12 +70,17 @@ func buildOfStep(s *state.State, e *state.Execution, name string) string {
 	switch {
 	case used != "" && (!s.Since(command.RecordedOwners) || used == OfExecution(s, e)):
 		return used
-	case !owned && (used == "" || PromotedBuildHas(s, ApplicationOf(used), n)):
-		return ""
-	case !owned:
+	case !owned && used != "" && !PromotedBuildHas(s, ApplicationOf(used), n) && !OtherProgramHas(s, ApplicationOf(used), name):
 		return used
+	case !owned:
+		return ""
 	}
-	if base := baseBuild(s, n, o); declaresStep(s, base, name) {
+	return buildOfOwner(s, n, o)
+}
+
+// buildOfOwner returns the promoted build that receives the outside calls of a step.
+func buildOfOwner(s *state.State, n state.CodeName, o state.NameOwner) string {
+	if base := baseBuild(s, n, o); declaresStep(s, base, n.Name) {
 		return base
 	}
 	a, _ := s.Applications.Get(o.Application)

@@ -30,6 +30,9 @@ func RecordProgram(s *state.State, c *command.RecordProgram) (command.Result, *c
 		p.Program, p.First = c.Program, s.Index
 		p.Functions, p.Steps = slices.Clone(c.Functions), slices.Clone(c.Steps)
 	}
+	if known && c.Connects && build.ReadProgramHistory(s).IsReplaced(&p) {
+		p.First = s.Index
+	}
 	p.Worker, p.Last, p.Seen = c.Worker, s.Index, s.Now
 	s.Programs.Put(id, p)
 	if len(p.Functions) > 0 {

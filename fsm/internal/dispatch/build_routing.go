@@ -21,7 +21,7 @@ func ApplyBuildChange(s *state.State, c *state.Change) {
 		if build.RunsIn(s, e, c.Build) { // It has no pin if it ended before the first promotion.
 			build.ChangePin(s, e, func(p *state.BuildPin) { p.Own = c.Build })
 		}
-		if moveToBuild(s, e, c.Build); !build.IsDrain(c) && (!e.HasBegun() || e.RevivalQueued()) { // build.PinRound must not select another build.
+		if moveToBuild(s, c, e); !build.IsDrain(c) && (!e.HasBegun() || e.RevivalQueued()) { // build.PinRound must not select another build.
 			build.ChangePin(s, e, func(p *state.BuildPin) { p.Explicit = p.Explicit || p.Own == c.Build })
 		}
 	}
@@ -30,8 +30,8 @@ func ApplyBuildChange(s *state.State, c *state.Change) {
 
 // moveToBuild makes an execution that the caller may change use another build of an application, and moves its tasks
 // unless they are running. It checks nothing, and does not change the plan.
-func moveToBuild(s *state.State, e *state.Execution, target string) {
-	app := build.ApplicationOf(target)
+func moveToBuild(s *state.State, c *state.Change, e *state.Execution) {
+	target, app := c.Build, build.ApplicationOf(c.Build)
 	n, pinnable := build.CodeNameOf(s.PlanOf(e))
 	build.Update(s, target, func(b *state.Build) { b.Frozen = true })
 	build.ChangePin(s, e, func(p *state.BuildPin) {
@@ -42,6 +42,7 @@ func moveToBuild(s *state.State, e *state.Execution, target string) {
 			p.Retained = append(p.Retained, target)
 		}
 	})
+	build.MoveEarlierWork(s, e, target, build.IsDrain(c), c.Move.Tasks)
 	RerouteTasks(s, e)
 }
 

@@ -197,7 +197,7 @@ func nameOwnerFields(f *store.Codec, n *CodeName, o *NameOwner) {
 // RecordedProgram is a program whose workers have connected without a build. It is never changed in place.
 type RecordedProgram struct {
 	command.Program
-	// First and Last are the log indexes at which it was added and last known to have a worker. Seen is the time of its last record.
+	// First and Last are the log indexes at which it last became the newest code, and last had a worker. Seen is the time of its last record.
 	First, Last uint64
 	Seen        types.Millis
 }

@@ -24,7 +24,7 @@ type RecordedCompensation struct {
 	Orphan              orphanState
 	Round               RoundOutcome
 	Number              uint32 // the number that it had before it started, or 0; see flow.CompensationNumber
-	Build               string // the build that served its step when it was recorded, or ""
+	Build               string // the build that runs its step, or ""; see build.RetainForCompensation
 }
 
 // CompensationKey orders the compensations of an execution by the time at which they were recorded.

@@ -175,6 +175,16 @@ func (v View) CheckDrain(id types.ExecID, target string) build.DrainCheck {
 	return build.DrainCheck{NeedsReplay: replays, Digest: u.Plan.Digest}
 }
 
+// OwnSteps returns the queue of an execution's function without a build, and the steps that a worker of that function
+// must still serve for it.
+func (v View) OwnSteps(id types.ExecID) (function command.Queue, steps []string) {
+	s := StateOf(v)
+	if e, ok := s.Executions.Get(id); ok && e.Function != nil {
+		return command.Queue(s.PlanOf(e).Nodes[0].Queue()), build.OwnSteps(s, e)
+	}
+	return "", nil
+}
+
 // CheckDrainTarget rejects a build that is not current, or that stands for workers without a build.
 //
 //go:noinline

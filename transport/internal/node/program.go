@@ -19,8 +19,8 @@ const (
 )
 
 // RecordProgram proposes the record of a program without waiting. A failure is harmless, because the next check repeats it.
-func (n *Node) RecordProgram(p *fsm.Program) {
-	n.Async(context.Background(), gate.Proposal{Body: &fsm.RecordProgram{Program: *p}, Internal: true}, func(_ fsm.Outcome, err error) {
+func (n *Node) RecordProgram(p *fsm.Program, connects bool) {
+	n.Async(context.Background(), gate.Proposal{Body: &fsm.RecordProgram{Program: *p, Connects: connects}, Internal: true}, func(_ fsm.Outcome, err error) {
 		if err != nil {
 			n.Deps.Log.Debug("failed to record the program of a worker", "worker", p.Worker, "err", err)
 		}
@@ -44,7 +44,7 @@ func (n *Node) RecordPolledSteps(spec *fsm.SlotSpec) {
 		}
 		p := &fsm.Program{Steps: []string{strings.Clone(string(q))}, Polls: true, Worker: wire.ValidText(strings.Clone(spec.Worker))}
 		if n.ProgramStatus(p).Due {
-			n.RecordProgram(p)
+			n.RecordProgram(p, false)
 		}
 	}
 }

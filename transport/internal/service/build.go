@@ -233,6 +233,11 @@ func (b *builds) Replay(ctx context.Context, req *apiv1.ReplayOnBuildRequest) (*
 		}
 	}
 	if item.Status == apiv1.DrainItem_MOVABLE {
+		if problem := separatedStep(ctx, b.node, v, id, req.Target); problem != "" {
+			item.Status, item.Reason = apiv1.DrainItem_REFUSED, problem
+		}
+	}
+	if item.Status == apiv1.DrainItem_MOVABLE {
 		item.Digest = check.Digest
 	}
 	item.Reason = wire.ValidText(wire.Truncate(strings.TrimPrefix(item.Reason, fsm.MoveRefusal(id)), fsm.MaxReason))

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -129,6 +130,27 @@ func conflictWarnings(v fsm.View, c *fsm.PromoteBuild) (warnings []string) {
 			"to move that work too, run `pawl build promote %[3]s --take`", listNames(steps[owner]), owner, c.Build))
 	}
 	return warnings
+}
+
+// separatedStep describes an own step of an execution that a build serves only in other processes than its function, or
+// returns "". Such a step would wait indefinitely after a drain.
+func separatedStep(ctx context.Context, n *node.Node, v fsm.View, id fsm.ExecID, target string) string {
+	function, steps := v.OwnSteps(id)
+	if len(steps) == 0 || v.QueueOwner(string(function)) != fsm.ApplicationOf(target) {
+		return ""
+	}
+	workers := findQueueWorkers(ctx, n)
+	callers, _ := v.ServedCallers([]fsm.Queue{function})
+	for _, step := range steps {
+		queue := fsm.BuildQueue(target, fsm.Queue(step))
+		servesBoth := func(w node.Worker) bool {
+			return slices.Contains(w.Queues, queue) && slices.ContainsFunc(callers, w.MayRun)
+		}
+		if len(workers.names[queue]) > 0 && !slices.ContainsFunc(workers.all, servesBoth) {
+			return fmt.Sprintf("no worker of %s serves both the function and its step %q; let the execution finish, or start a worker that serves only that step", target, step)
+		}
+	}
+	return ""
 }
 
 // declaresFunction reports whether a build declares any version of the function of a queue.

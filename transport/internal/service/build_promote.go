@@ -185,7 +185,8 @@ func (b *builds) checkDeletion(ctx context.Context, name string) error {
 // findBlockers is View.Blockers without the queues that have moved to another program without a build.
 func findBlockers(v fsm.View, workers queueWorkers, q fsm.BlockerQuery) map[string]string {
 	app, served := fsm.ApplicationOf(q.Next[0]), map[string]bool{}
-	for _, w := range workers.unpinned() {
+	stopped := slices.DeleteFunc(recordedPrograms(v), func(p *fsm.Program) bool { return v.ProgramBelongsTo(p, app) })
+	for _, w := range slices.Concat(workers.unpinned(), stopped) {
 		replaced := slices.ContainsFunc(w.Functions, func(name string) bool { return v.QueueOwner(name) != "" })
 		if !replaced && (!q.Unpinned || !v.ProgramBelongsTo(w, app)) {
 			for _, name := range queuesOf(w) {

@@ -73,7 +73,7 @@ func (r *programRecorder) check(now time.Time) {
 	r.checks++
 	// At the second check, a replaced program is the old side of a deployment that began just after its start.
 	if status.Due || status.Contested && (r.checks == 1 || r.checks == 2 && !status.Replaced) || r.replaced > maxRolloutChecks {
-		r.node.RecordProgram(r.program)
+		r.node.RecordProgram(r.program, r.checks == 1)
 	}
 	if r.next = now.Add(node.ProgramCheckInterval); r.checks == 1 {
 		r.next = now.Add(secondRecordDelay)
