@@ -37,7 +37,7 @@ func Resolutions(s *state.State, e *state.Execution, t *state.Task) []command.Re
 		// Another caller would not see a supplied result, and would do the keyed work.
 		list = []command.Resolution{command.ResolveError}
 	}
-	if HasUnreplaceableChild(s, e, t) && !joinsByKey(c) {
+	if HasUnreplaceableChild(s, e, t) && (!joinsByKey(c) || list == nil) { // While its step may run, a new lookup finds the same child.
 		return list
 	}
 	return append(list, command.ResolveAgain)
