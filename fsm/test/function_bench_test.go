@@ -124,3 +124,19 @@ func (b *stepBench) runFunctions(refs []string, payload []byte) {
 		results = b.apply(e).Results
 	}
 }
+
+// BenchmarkFunctionRules compares the cost of a local step under each kind of rules.
+func BenchmarkFunctionRules(b *testing.B) {
+	payload, refs := handedPayload(256), benchRefs()
+	for _, name := range []string{"classic", "strict", "forward-only"} {
+		b.Run(name, func(b *testing.B) {
+			x := newFunctionBench(b)
+			if x.strict = name != "classic"; name == "forward-only" {
+				x.rules = command.Rules06
+			}
+			for b.Loop() {
+				x.runFunctions(refs, payload)
+			}
+		})
+	}
+}
