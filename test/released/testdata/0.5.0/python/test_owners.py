@@ -1,8 +1,11 @@
 """Deployments of 0.5.0 in which several programs or builds declare one name."""
 
+import json
 import os
 import subprocess
 import threading
+import time
+import urllib.request
 from collections.abc import Iterator
 
 import pytest
@@ -113,6 +116,50 @@ def test_a_worker_with_a_domain_adds_a_trigger(address: str) -> None:
 
     with pawl.Client(address) as client, pawl.Worker(report(), client=client):
         client.start(report()).result(60)
-        with pawl.Worker(report(cron="0 3 * * *"), client=client, domain="laptop"):
+        with pawl.Worker(report(triggers=[pawl.Cron("trial", "0 3 * * *")]), client=client, domain="laptop"):
             client.start(report().options(domains={"*": "laptop"})).result(60)
         assert "report" in cli(address, "schedule", "list", "-o", "json"), "the trigger was skipped"
+
+
+def test_a_strict_round_replaces_an_optional_parameter(address: str) -> None:
+    @pawl.function(name="membership", strict=True)
+    def before(month: int, coupon: str = "") -> int:
+        if month == 1:
+            pawl.wait_for("go")
+            pawl.continue_with(month=2, coupon=coupon)
+        return month
+
+    @pawl.function(name="membership", strict=True)
+    def after(month: int, region: str = "eu") -> int:
+        return month
+
+    with (
+        pawl.Client(address) as client,
+        pawl.Worker(before, client=client, build="club/1"),
+        pawl.Worker(after, client=client, build="club/2"),
+    ):
+        cli(address, "build", "promote", "club/1", "--force")
+        run = client.start(before, 1, "spring")
+        cli(address, "build", "promote", "club/2", "--force")
+        run.signal("go")
+        deadline = time.monotonic() + 60
+        while '"COMPLETED"' not in cli(address, "execution", "list", "-o", "json"):
+            assert not run.info().stalled, "the round has stalled"
+            assert time.monotonic() < deadline
+        assert run.result(60) == 2
+
+
+def test_the_queue_of_an_idle_domain_can_be_paused() -> None:
+    command = [os.environ["PAWL_BINARY"], "sandbox", "--nodes", "1", "--skip-time"]
+    step = reporting("notify", "eu")
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
+        sandbox = json.loads(process.stdout.readline())
+        address, control = sandbox["addr"], sandbox["control"]
+        with pawl.Client(address) as client:
+            with pawl.Worker(step, client=client, domain="eu"):
+                client.start(step.options(domains={"*": "eu"})).result(60)
+            with pawl.Worker(step, client=client):
+                for _ in range(3):
+                    urllib.request.urlopen(f"{control}/skip?by=240h", data=b"", timeout=60).close()
+                    client.start(step).result(60)
+        cli(address, "queue", "pause", "eu:notify")
