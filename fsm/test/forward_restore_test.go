@@ -6,6 +6,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/internal/dispatch"
+	"github.com/pawlhq/pawl/fsm/internal/state"
 	"github.com/pawlhq/pawl/fsm/types"
 )
 
@@ -14,18 +15,47 @@ func (f durableRun) restoredTo(w *twin) durableRun {
 }
 
 func TestForwardReplacementOfAChildKeepsItsKeysInRestoresWhoeverStartsIt(t *testing.T) {
-	withDurableRuns(t, "refunded", func(f durableRun) {
-		keys := newKeyLog(t)
-		kid, first := f.paysInChild(keyedChild("kid", "k"), refundedStep("pay"))
-		keys.want("first", first)
-		kid.ends(command.ThenFail)
-		f.complete(f.mustPoll("undo"), `{}`)
-		f.archiveFinished()
-		for _, w := range f.withRestores() {
-			_, second := f.restoredTo(w).another().paysInChild(keyedChild("kid", "k"), refundedStep("pay"))
-			keys.want("second", second)
+	keys := newKeyLog(t)
+	f := newDurableRun(t)
+	for _, w := range f.withRestores() {
+		for _, attempt := range []string{"first", "second"} {
+			kid, pay := f.restoredTo(w).another().paysInChild(keyedChild("kid", "k"), refundedStep("pay"))
+			keys.want(attempt, pay)
+			kid.ends(command.ThenFail)
+			w.complete(w.mustPoll("undo"), `{}`)
+		}
+	}
+}
+
+func TestForwardChildFromABackupIsNeverReplaced(t *testing.T) {
+	withDurableRuns(t, "terminated with a queued payment", func(f durableRun) {
+		f.makes(keyedChild("kid", "k"))
+		kid := f.next("kid")
+		kid.makes(localStep("pay"))
+		restored := kid.restoredTo(f.withRestores()[1])
+		restored.operates(&command.TerminateExecution{Exec: kid.id})
+		restored.another().makes(keyedChild("kid", "k"))
+		restored.wantEmptyQueue("kid.v1")
+		if restored.load(kid.id); !strings.Contains(restored.explanation(), "after the restored backup") {
+			f.t.Errorf("got %q, want the effects of the lost history", restored.explanation())
 		}
 	})
+}
+
+func TestForwardStepTimeoutWaitsAfterARestore(t *testing.T) {
+	f := newDurableRun(t)
+	f.taskType(`{"name":"card","totalTimeoutSeconds":30}`)
+	f.makes(raising(localStep("card")))
+	restored := f.restoredTo(f.withRestores()[1])
+	restored.must(&command.PauseDispatch{})
+	restored.tick(3 * dispatch.CatchUpTime)
+	restored.must(&command.PauseDispatch{Resume: true})
+	l := restored.mustPoll("card")
+	restored.tick(1000)
+	restored.complete(l, `{}`)
+	restored.wantOutcome("card", state.CallCompleted)
+	f.tick(30_000)
+	f.wantOutcome("card", state.CallTimedOut)
 }
 
 func TestForwardTimeLimitWaitsAfterARestoreAndAPauseOfAllQueues(t *testing.T) {

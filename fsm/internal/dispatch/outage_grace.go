@@ -70,7 +70,7 @@ func recordOutage(s *state.State, o command.Outage, election bool) {
 
 // PostponeTask returns a deadline of a task after the grace periods of the outages that may have delayed its worker.
 func PostponeTask(s *state.State, t *state.Task, d Deadline) types.Millis {
-	if t.Place != state.PlaceReady && t.Place != state.PlaceLeased {
+	if d.At = holdStepTimeout(s, t, d); t.Place != state.PlaceReady && t.Place != state.PlaceLeased {
 		return d.At
 	}
 	return postponeByGrace(s.Grace, max(d.At, earliestTimeout(s, t)), func(p state.GracePeriod) bool {

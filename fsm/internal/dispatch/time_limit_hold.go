@@ -7,7 +7,8 @@ import (
 )
 
 // A restored execution may have completed in the lost history, and none can advance while all queues are paused. Its time
-// limit would then refund finished work. Forward-only executions therefore get time to catch up after both events.
+// limit would then refund finished work, and the timeout of a step would run a fallback. Forward-only executions
+// therefore get time to catch up after both events.
 
 const (
 	// CatchUpTime is how long time limits stay held after a restored cluster has started, or all queues were resumed.
@@ -33,14 +34,30 @@ func beginCatchUp(s *state.State) {
 // PostponeTimeLimit sets the timer of an execution again if its time limit is held, and reports whether it did. The caller
 // may change e.
 func PostponeTimeLimit(s *state.State, e *state.Execution) bool {
-	until := s.TimeLimitsHeldUntil
-	if s.DispatchPaused || until == heldUntilFirstTerm {
-		until = s.Now + CatchUpTime
-	}
+	until := endOfHold(s)
 	if !e.ForwardOnly() || until <= s.Now {
 		return false
 	}
 	e.Due = NextDue(s, until)
 	s.Due.Put(e.Due, state.Owner{Kind: OwnerExecution, Task: types.TaskID{Exec: e.ID}})
 	return true
+}
+
+// endOfHold returns the earliest time at which a held time limit can expire.
+func endOfHold(s *state.State) types.Millis {
+	if s.DispatchPaused || s.TimeLimitsHeldUntil == heldUntilFirstTerm {
+		return s.Now + CatchUpTime
+	}
+	return s.TimeLimitsHeldUntil
+}
+
+// holdStepTimeout postpones a timeout of a forward-only step that was scheduled before the catch-up time began. Leases
+// expire as usual.
+func holdStepTimeout(s *state.State, t *state.Task, d Deadline) types.Millis {
+	until := endOfHold(s)
+	isTimeout := d.What == DueTotal || d.What == DueAttempt || d.What == DuePoll
+	if until <= d.At || !isTimeout || t.Queue == 0 || t.Scheduled > until-CatchUpTime || !s.ExecOf(t).ForwardOnly() {
+		return d.At
+	}
+	return until
 }

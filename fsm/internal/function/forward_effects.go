@@ -25,13 +25,18 @@ func LeftNothing(s *state.State, e *state.Execution) bool {
 	case e.Function == nil:
 		return s.PlanOf(e).RequestTo != "" && !e.RequestLinks().Read
 	case !e.ForwardOnly():
-		return firstCall(s, e) == nil
-	case RoundOf(e).Supplied:
+		return firstCall(s, e) == nil && !predatesRestore(s, e)
+	case RoundOf(e).Supplied, predatesRestore(s, e):
 		return false
 	}
 	s.Spend(min(int(e.NextSeq), maxEffectScan) / effects.RowsPerUnit)
 	_, more := effectsLeftBy(s, e, 0)
 	return !more
+}
+
+// predatesRestore reports whether e comes from a backup. The lost history may have further calls of e, or its replacement.
+func predatesRestore(s *state.State, e *state.Execution) bool {
+	return state.IDIncarnation(e.ID) != s.Incarnation
 }
 
 // effectsLeftBy returns up to most remaining effects of the last round, oldest first, and whether there may be others.
@@ -85,6 +90,9 @@ func DescribeEffects(s *state.State, e *state.Execution) (text string, refs []st
 	}
 	if RoundOf(e).Supplied {
 		parts = append(parts, "the work that an operator has supplied or confirmed")
+	}
+	if predatesRestore(s, e) {
+		parts = append(parts, "any work that was done after the restored backup (ask the provider, and delete this execution only if its key must be free)")
 	}
 	for _, x := range list {
 		t, detail := s.NewestAttemptOf(e, x.Call), "completed"
