@@ -91,6 +91,11 @@ func TestStoppedProgramKeepsItsNames(t *testing.T) {
 	if out := inProcess(t.Context(), "doctor").out; !strings.Contains(strings.Join(strings.Fields(out), " "), `step "note" is declared by the workers without a build`) {
 		t.Errorf("got %s, want advice about the step note", out)
 	}
+	d.want(0, "build promote shop/3 --take --dry-run", "--take transfers note from the workers without a build")
+	id := strings.TrimSpace(d.want(0, "execution start note --job").out)
+	if why := d.want(0, "execution why "+id, "A program without a build").out; strings.Contains(why, "--take") {
+		t.Errorf("got %s, want no advice to run another program's code", why)
+	}
 	d.serveNames("", "hire.v1", "report.v1", "note")
 	d.want(0, "execution start note --job --wait", "ran on []")
 }

@@ -114,11 +114,11 @@ func BelongsTo(s *state.State, p *command.Program, app string) bool {
 	return slices.ContainsFunc(names, func(queue string) bool { return QueueOwner(s, queue) == app })
 }
 
-// OtherProgramHas reports whether a current program that does not belong to an application declares a step.
+// OtherProgramHas reports whether a current program that does not belong to an application declares a step. app may be "".
 func OtherProgramHas(s *state.State, app, step string) bool {
 	var history *ProgramHistory // Most steps have no such program, so it is read only when needed.
 	for _, p := range s.Programs.All() {
-		if p.InDomain || !ProgramHas(&p.Program, state.CodeName{Name: step, Step: true}) || BelongsTo(s, &p.Program, app) {
+		if p.InDomain || !ProgramHas(&p.Program, state.CodeName{Name: step, Step: true}) || app != "" && BelongsTo(s, &p.Program, app) {
 			continue
 		}
 		if history == nil {

@@ -144,11 +144,20 @@ func (x *Explainer) buildAdvice(q *state.Queue, t *state.Task) string {
 	case q.Build != "":
 		return command.Join(" Only build ", command.Quote(q.Build), " may run the task. Start a worker with PAWL_BUILD=", q.Build, ", or move the execution with `pawl execution upgrade --build`",
 			build.UncheckedMoveCaveat(s, e), ".")
-	case s.HasBuilds() && command.IsNoBuild(build.OfTask(s, e, t, s.NodeOf(e, t.Node))):
+	case !s.HasBuilds():
+	case (!e.IsCall(t) || !s.IsOwnStep(e, t)) && x.belongsToOtherProgram(q):
+		return " A program without a build declares this step, so start its workers. A build with an equally named step may have other code."
+	case command.IsNoBuild(build.OfTask(s, e, t, s.NodeOf(e, t.Node))):
 		return command.Join(" Only workers without a build may run the task. Start one without PAWL_BUILD, or move the execution with `pawl execution upgrade --build`",
 			build.UncheckedMoveCaveat(s, e), ".")
 	}
 	return ""
+}
+
+// belongsToOtherProgram reports whether q is the plain queue of a step that a program outside the step's application declares.
+func (x *Explainer) belongsToOtherProgram(q *state.Queue) bool {
+	step := string(q.Name)
+	return build.OtherProgramHas(x.S, x.S.OwnerOf(state.CodeName{Name: step, Step: true}), step)
 }
 
 // unownedStepAdvice names the most recently promoted build that declares the step of q, if no application owns that step.
@@ -160,7 +169,7 @@ func (x *Explainer) unownedStepAdvice(q *state.Queue) string {
 		}
 	}
 	switch {
-	case newest == "" || x.S.OwnerOf(n) != "" || q.Leased > 0:
+	case newest == "" || x.S.OwnerOf(n) != "" || q.Leased > 0 || x.belongsToOtherProgram(q):
 		return ""
 	case build.IsPromoted(x.S, newest):
 		return command.Join(" Build ", command.Quote(newest), " runs this step only for its own functions. To send it this task too, run `pawl build promote ", newest, " --take`.")

@@ -101,7 +101,7 @@ func comparePrograms(v fsm.View, b *apiv1.Build, workers queueWorkers, c *fsm.Pr
 		warnings = append(warnings, fmt.Sprintf("application %q takes %s from workers without a build that also have other code; "+
 			"if they are another program, rename these names in the build", b.Application, listNames(added)))
 	}
-	return append(warnings, conflictWarnings(v, c)...), nil
+	return slices.Concat(warnings, takeWarnings(v, b, c), conflictWarnings(v, c)), nil
 }
 
 func needsTake(b *apiv1.Build, p *fsm.Program, taken, others []string) *fsm.Rejection {
@@ -112,6 +112,30 @@ func needsTake(b *apiv1.Build, p *fsm.Program, taken, others []string) *fsm.Reje
 	return &fsm.Rejection{Code: fsm.Conflict, Message: fmt.Sprintf("worker %q serves %s without a build, and may belong to another program than application %q%s; "+
 		"a stopped worker keeps its names, so use other names, or add --take to `pawl build promote %s` to receive the new work for all names that the build declares",
 		p.Worker, listNames(taken), b.Application, evidence, b.Name)}
+}
+
+// takeWarnings lists the functions and steps that --take transfers from another application or program.
+func takeWarnings(v fsm.View, b *apiv1.Build, c *fsm.PromoteBuild) (warnings []string) {
+	if !c.Take {
+		return nil
+	}
+	programs, taken := recordedPrograms(v), map[string][]string{}
+	for _, name := range slices.Concat(b.Functions, b.Steps) {
+		i := slices.IndexFunc(programs, func(p *fsm.Program) bool { return slices.Contains(queuesOf(p), name) })
+		switch owner := v.QueueOwner(name); {
+		case owner == b.Application:
+		case owner != "":
+			owner = fmt.Sprintf("application %q", owner)
+			taken[owner] = append(taken[owner], name)
+		case i >= 0:
+			owner = fmt.Sprintf("the workers without a build (such as %q)", programs[i].Worker)
+			taken[owner] = append(taken[owner], name)
+		}
+	}
+	for _, owner := range slices.Sorted(maps.Keys(taken)) {
+		warnings = append(warnings, fmt.Sprintf("--take transfers %s from %s, so their callers will run the code of %s", listNames(taken[owner]), owner, b.Name))
+	}
+	return warnings
 }
 
 // conflictWarnings names the steps of a build whose outside callers stay with another owner, and the entity types that it shares.

@@ -235,7 +235,10 @@ def _prepare(job: Job, code: StepCode) -> dict[str, Any]:
         raise _CodeMismatch(f"{name} is a durable function; declare it with @pawl.function", type="Error")
     try:
         if job.queued_call and (unknown := code.signature.unknown_keys(job.input)):
-            raise PayloadError(f"{name} has no parameter {', '.join(unknown)}; add it, or add **kwargs to ignore it")
+            raise PayloadError(
+                f"{name} has no parameter {', '.join(unknown)}; add it, or add **kwargs to ignore it; "
+                "if you have renamed it, accept both names instead, because **kwargs would lose its value"
+            )
         return code.signature.arguments(job.input)
     except PayloadError as error:
         raise _CodeMismatch(f"input: {error}", type="Error") from None
