@@ -46,7 +46,7 @@ func leaseOfVersion(version fsm.Version) (l fsm.Leased) {
 	l.Told, l.Secrets, l.SecretNames, l.Schema.Source = nil, nil, nil, nil // never sent
 	l.Key.First.Exec = l.Task.Exec
 	if version < fsm.ForwardOnly {
-		l.Rules = 0
+		l.Rules, l.FieldOrigins = 0, ""
 	}
 	if version < fsm.InlineSteps {
 		l.Inline = false
