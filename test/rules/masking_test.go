@@ -22,7 +22,7 @@ var unmaskedResults = map[string]string{
 	"DefinitionInfo.Source": isDocument, "ExecutionInfo.Source": isDocument, "HandlerInfo.Source": isDocument,
 	"HumanTask.Schema": isDocument, "IntegrationInfo.Source": isDocument, "ListenerInfo.Source": isDocument,
 	"Revision.Source": isDocument, "ScheduleInfo.Source": isDocument, "StepInfo.Type": isDocument, "TaskTypeInfo.Source": isDocument,
-	"Trigger.Source": isDocument,
+	"Trigger.Source": isDocument, "CodeOptions.Source": isDocument,
 
 	"Leased.Input": forWorker, "Leased.Checkpoint": forWorker, "Leased.EntityState": forWorker, "Question.Input": forWorker,
 	"SchemaCheck.Payload": forWorker, "View.Said": forWorker,
