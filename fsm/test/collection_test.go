@@ -68,7 +68,6 @@ func TestUnusedQueuesOfDomainsAreCollected(t *testing.T) {
 	w.wantQueues("backlog:pay dead:pay done:pay f.v1 odd:name paused:pay polled:pay")
 	w.tick(2 * oneDay)
 	w.wantQueues("backlog:pay done:pay f.v1 odd:name paused:pay polled:pay")
-	wantRejected(t, w.do(&command.PauseQueue{Queue: "dead:pay"}), command.NotFound, "after 7 days")
 	w.tick(oneMonth)
 	w.wantQueueOfFirstTask(waiting, "done:pay")
 	w.must(&command.TerminateExecution{Exec: waiting})
@@ -81,6 +80,30 @@ func TestUnusedQueuesOfDomainsAreCollected(t *testing.T) {
 	w.startInDomain("order", "dead,polled,NO_DOMAIN")
 	w.startInDomain("order", "dead")
 	w.succeed("pay", "polled:pay", "dead:pay", "backlog:pay")
+}
+
+func TestCollectedQueueCanBePausedByName(t *testing.T) {
+	w := newBuildRig(t)
+	w.define(payThenWait)
+	w.deploy("shop/1", "f.v1")
+	w.see("eu:pay", "us:pay", "shop/1@eu:f.v1", "shop/1@us:f.v1")
+	w.tick(oneMonth)
+	w.wantQueues("")
+	wantRejected(t, w.do(&command.PauseQueue{Queue: "ue:pay"}), command.NotFound, "not found")
+	w.must(&command.ResumeQueue{Queue: "us:pay"})
+	for _, name := range []command.Queue{"eu:pay", "eu:f.v1", "shop/1@us:f.v1"} {
+		w.must(&command.PauseQueue{Queue: name})
+	}
+	w.see("shop/1@eu:f.v1")
+	for _, name := range []command.Queue{"shop/1@eu:f.v1", "shop/1@us:f.v1"} {
+		if q, ok := w.a.FindQueue(name); !ok || !q.Paused || q.Build != "shop/1" {
+			t.Fatalf("got %+v, want the paused queue %s of shop/1", q, name)
+		}
+	}
+	w.startInDomain("order", "eu")
+	w.wantEmptyQueue("eu:pay")
+	w.must(&command.ResumeQueue{Queue: "eu:pay"})
+	w.succeed("eu:pay")
 }
 
 func TestQueuesOfDomainsStayBeforeStateVersion19(t *testing.T) {

@@ -339,13 +339,6 @@
     - {programs: *owners, test: test_a_strict_round_replaces_an_optional_parameter, output: the round has stalled}
 
 - kind: accepted
-  guide: Pauses a domain's queue after
-  change: The unused queue of a domain is deleted after seven days.
-  corrects: The queues of stopped hosts stayed permanently, and displaced live queues in the metrics.
-  failures:
-    - {programs: *owners, test: test_the_queue_of_an_idle_domain_can_be_paused, output: not found}
-
-- kind: accepted
   guide: Adds a trigger from a worker with a
   change: A worker with a domain adds no trigger to a function from outside that domain.
   corrects: The trigger of a laptop started executions on the workers of production.

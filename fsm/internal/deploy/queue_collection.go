@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/pawlhq/pawl/fsm/internal/build"
+	"github.com/pawlhq/pawl/fsm/internal/dispatch"
 	"github.com/pawlhq/pawl/fsm/internal/state"
 	"github.com/pawlhq/pawl/fsm/types"
 )
@@ -97,7 +98,7 @@ func sweepQueues(s *state.State, i state.Item) (again bool) {
 	s.Spend(len(batch))
 	for _, q := range batch {
 		if isCollectable(s, q, types.Millis(i.Message)) {
-			s.Queues.Remove(q)
+			deleteQueue(s, q)
 		}
 	}
 	if again {
@@ -106,6 +107,20 @@ func sweepQueues(s *state.State, i state.Item) (again bool) {
 		collectApplications(s)
 	}
 	return again
+}
+
+// deleteQueue deletes q. An operator can still pause the queue of a domain by name, with or without its build.
+func deleteQueue(s *state.State, q *state.Queue) {
+	switch {
+	case q.Build == "":
+		dispatch.RecordDeletedQueue(s, q.Name)
+	case isDomainQueueOfBuild(q):
+		dispatch.RecordDeletedQueue(s, q.PlainName())
+		if s.Builds.Has(q.Build) {
+			dispatch.RecordDeletedQueue(s, q.Name)
+		}
+	}
+	s.Queues.Remove(q)
 }
 
 // isCollectable reports whether q may be deleted, provided that no task refers to it.

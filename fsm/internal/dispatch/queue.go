@@ -179,6 +179,7 @@ func PauseAllQueues(s *state.State, c *command.PauseDispatch) (command.Result, *
 // pauseWithBuilds pauses or resumes a queue and its versions in all builds. A version that was paused under its own
 // name stays paused.
 func pauseWithBuilds(s *state.State, name command.Queue, paused bool) (command.Result, *command.Rejection) {
+	recreateDeletedQueue(s, name)
 	if q, ok := s.FindQueue(name); ok && q.Build != "" {
 		if !paused && build.PlainNameIsPaused(s, q) {
 			return command.Result{}, command.Reject(command.Conflict, "queue ", command.Quote(string(q.PlainName())), " is paused in all builds; run `pawl queue resume ", string(q.PlainName()), "`")
@@ -200,11 +201,7 @@ func pauseWithBuilds(s *state.State, name command.Queue, paused bool) (command.R
 func setQueuePaused(s *state.State, name command.Queue, paused bool) (command.Result, *command.Rejection) {
 	q, ok := s.FindQueue(name)
 	if !ok {
-		hint := ""
-		if name.BuildPrefix() != "" && s.Since(QueuesAreCollected) {
-			hint = "; the queue of a domain is deleted after 7 days without a task or a worker, and `pawl queue list` shows the existing queues"
-		}
-		return command.Result{}, command.Reject(command.NotFound, "queue ", command.Quote(string(name)), " not found", hint)
+		return command.Result{}, command.Reject(command.NotFound, "queue ", command.Quote(string(name)), " not found")
 	}
 	if q.PausedWithAll { // from now on, only an operation on this queue changes it
 		mutQueue(s, q.ID).PausedWithAll = false

@@ -73,6 +73,7 @@ type Scalars struct {
 	DispatchPaused bool
 	// TimeLimitsHeldUntil postpones the time limits of forward-only executions; see dispatch.PostponeTimeLimit.
 	TimeLimitsHeldUntil types.Millis
+	DeletedQueues       string // a Bloom filter of names; see dispatch.RecordDeletedQueue
 	// Access is nil until the cluster requires its key.
 	Access *AccessSettings
 	// Grace is nil until the first outage from dispatch.GraceIsBounded on.
@@ -126,6 +127,7 @@ func (s *Scalars) Fields(f *store.Codec) {
 	store.Optional(f, 120, &s.KeyHistory, (*KeyHistory).fields)
 	store.Optional(f, 130, &s.Grace, (*GraceState).fields)
 	store.Signed(f, 131, &s.TimeLimitsHeldUntil)
+	store.Str(f, 132, &s.DeletedQueues)
 }
 
 func (s Scalars) hash() store.Digest {
