@@ -54,6 +54,8 @@ type FailTask struct {
 	CodeMismatch bool
 	// UnusableResult, with CodeMismatch, means that the body has returned. The call of a function is then parked.
 	UnusableResult bool
+	// Park ends the automatic retries of a call that waits after its errors in a forward-only function.
+	Park bool
 	// ReferenceKey is set if the report contains encrypted references.
 	ReferenceKey *ReferenceKey
 }
@@ -79,6 +81,7 @@ func (c *FailTask) fields(f *store.Codec) {
 	f.Flag(8, &c.Neutral)
 	f.Flag(9, &c.CodeMismatch)
 	f.Flag(10, &c.UnusableResult)
+	f.Flag(11, &c.Park)
 	store.Optional(f, 40, &c.ReferenceKey, (*ReferenceKey).fields)
 }
 

@@ -223,6 +223,24 @@ func TestForwardCallEndsOnlyByADecision(t *testing.T) {
 	}
 }
 
+func TestForwardWorkerEndsTheRetriesOfACall(t *testing.T) {
+	f := newDurableRun(t)
+	l := f.runs(localStep("ask"))
+	f.must(&command.FailTask{Task: l.Task, Lease: l.Lease, Park: true})
+	f.tick(parkedDay)
+	f.wantEmptyQueue("ask")
+	f.wantStalledStep(true)
+	f.retries()
+	f.keepsFailing("ask", 2)
+	f.tick(480_000)
+	f.complete(f.wantSameKey(l), `{}`)
+
+	l = f.runs(raising(localStep("guess")))
+	f.must(&command.FailTask{Task: l.Task, Lease: l.Lease, Park: true})
+	f.keepsFailing("guess", 5)
+	f.wantOutcome("guess", state.CallFailed)
+}
+
 func TestForwardRetryAfterDelaysTheNextAttempt(t *testing.T) {
 	f := newDurableRun(t)
 	l := f.runs(localStep("pay"))

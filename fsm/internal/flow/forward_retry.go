@@ -37,6 +37,9 @@ func noteForwardFailure(s *state.State, e *state.Execution, t *state.Task, p sta
 	if wait := max(p.RetryAfter, dispatch.RetryAfterOf(p.Output)); wait > 0 {
 		ChangeForwardCall(s, t, func(x *state.ForwardCall) { x.NotBefore = s.Now + wait })
 	}
+	if p.Park {
+		ChangeForwardCall(s, t, func(x *state.ForwardCall) { x.MustPark = true })
+	}
 	if p.Status != types.TaskStatusFailedTerminal || !p.Neutral || s.NodeOf(e, t.Node).Kind != def.Worker {
 		return p.Status
 	}
@@ -79,6 +82,9 @@ func retryOrPark(s *state.State, r *state.Run, t *state.Task, n *def.Node) {
 		noteCompensatingChild(s, r.E, t)
 	}
 	switch tt := WaitingSettings(s, t, n); {
+	case s.CallOf(t).Call.Options().Forward.MustPark:
+		ChangeForwardCall(s, t, func(x *state.ForwardCall) { x.MustPark = false })
+		parkCall(s, r, t)
 	case !mayRetryWaiting(s, r.E, t, n, tt):
 		parkCall(s, r, t)
 	case t.Retry+1 < StallingFailures, s.Interruptible(r.E, t):

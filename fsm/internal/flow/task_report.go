@@ -46,7 +46,7 @@ func FailTask(s *state.State, c *command.FailTask) (command.Result, *command.Rej
 	if c.Terminal {
 		status = types.TaskStatusFailedTerminal
 	}
-	p := state.Report{Status: status, Output: c.Output, Reason: c.Reason, Worker: c.Worker, RetryAfter: c.RetryAfter, Neutral: c.Neutral}
+	p := state.Report{Status: status, Output: c.Output, Reason: c.Reason, Worker: c.Worker, RetryAfter: c.RetryAfter, Neutral: c.Neutral, Park: c.Park}
 	if c.CodeMismatch && c.UnusableResult && s.Since(state.CallsCanBeParked) && s.ExecOf(t).IsCall(t) {
 		return failUnusableResult(s, t, p)
 	}

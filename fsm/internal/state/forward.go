@@ -51,6 +51,7 @@ type ForwardCall struct {
 	Verdict     command.Resolution // ResolveHappened, ResolveNotHappened or 0
 	EarlierKey  string             // the idempotency key of the call of an earlier round that has done this work
 	RaiseErrors bool
+	MustPark    bool // the last attempt has set command.FailTask.Park, and the call is not parked yet
 	// These flags describe the unsuccessful end of the call's last child; see function.noteChildEnd.
 	ChildDecided, ChildTerminated, ChildLeftNothing, ChildUnfinished bool
 }
@@ -65,4 +66,5 @@ func (x *ForwardCall) fields(f *store.Codec) {
 	f.Flag(206, &x.ChildLeftNothing)
 	f.Flag(207, &x.ChildUnfinished)
 	store.Str(f, 208, &x.EarlierKey)
+	f.Flag(209, &x.MustPark)
 }

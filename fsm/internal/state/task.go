@@ -361,8 +361,8 @@ type Report struct {
 	Worker   string
 	Unfenced bool // told without a lease
 	// As in command.FailTask.
-	RetryAfter types.Millis
-	Neutral    bool
+	RetryAfter    types.Millis
+	Neutral, Park bool
 }
 
 // MergedOutput merges the output of a report over that of the attempt's earlier reports. If the result would exceed

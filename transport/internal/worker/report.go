@@ -7,6 +7,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/expr"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/transport/internal/node"
 )
 
@@ -60,6 +61,15 @@ func UnusableResult(n *node.Node, f failureReport) bool {
 	}
 	v, _ := n.Gate.Stale()
 	return v.Index() > 0 && v.Version() >= fsm.Repairs
+}
+
+// requestsParking returns the value of fsm.FailTask.Park. It is false while older nodes cannot read the field.
+func requestsParking(n *node.Node, f *apiv1.FailReport) bool {
+	if !f.GetPark() {
+		return false
+	}
+	v, _ := n.Gate.Stale()
+	return v.Index() > 0 && v.Version() >= fsm.ForwardOnly
 }
 
 // describesUnusableResult recognizes the code mismatch with which the SDKs of version 0.4.0 reject a result. User code

@@ -279,7 +279,8 @@ func (ws *workStream) body(r *apiv1.Report) (fsm.Body, error) {
 	case *apiv1.Report_Fail:
 		f := what.Fail
 		return &fsm.FailTask{Task: id, Lease: lease, Reason: f.GetReason(), Terminal: f.GetTerminal(), CodeMismatch: CodeMismatch(ws.node, f.GetCodeMismatch()),
-			Output: wire.Payload(f.GetOutput()), Worker: ws.worker, RetryAfter: RetryAfter(ws.node, f.GetRetryAfterMillis()), UnusableResult: UnusableResult(ws.node, f)}, nil
+			Output: wire.Payload(f.GetOutput()), Worker: ws.worker, RetryAfter: RetryAfter(ws.node, f.GetRetryAfterMillis()), UnusableResult: UnusableResult(ws.node, f),
+			Park: requestsParking(ws.node, f)}, nil
 	case *apiv1.Report_Progress:
 		p := what.Progress
 		return &fsm.ProgressTask{Task: id, Lease: lease, Output: wire.Payload(p.GetOutput()),

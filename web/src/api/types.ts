@@ -632,7 +632,7 @@ export interface Hello { worker?: string; queues?: string[]; held?: HeldLease[];
 export interface HeldLease { call?: string; taskId?: string; lease?: string; responseMillis?: string; }
 export interface Report { call?: string; taskId?: string; lease?: string; complete?: CompleteReport; fail?: FailReport; progress?: ProgressReport; extend?: ExtendReport; return?: ReturnReport; advance?: AdvanceReport; read?: ReadReport; }
 export interface CompleteReport { output?: string; }
-export interface FailReport { reason?: string; terminal?: boolean; output?: string; retryAfterMillis?: string; codeMismatch?: boolean; unusableResult?: boolean; }
+export interface FailReport { reason?: string; terminal?: boolean; output?: string; retryAfterMillis?: string; codeMismatch?: boolean; unusableResult?: boolean; park?: boolean; }
 export interface ProgressReport { output?: string; callbackSeconds?: number; }
 export interface ExtendReport { }
 export interface ReturnReport { }

@@ -177,20 +177,22 @@ class CompleteReport(_message.Message):
     def __init__(self, output: _Optional[str] = ...) -> None: ...
 
 class FailReport(_message.Message):
-    __slots__ = ("reason", "terminal", "output", "retry_after_millis", "code_mismatch", "unusable_result")
+    __slots__ = ("reason", "terminal", "output", "retry_after_millis", "code_mismatch", "unusable_result", "park")
     REASON_FIELD_NUMBER: _ClassVar[int]
     TERMINAL_FIELD_NUMBER: _ClassVar[int]
     OUTPUT_FIELD_NUMBER: _ClassVar[int]
     RETRY_AFTER_MILLIS_FIELD_NUMBER: _ClassVar[int]
     CODE_MISMATCH_FIELD_NUMBER: _ClassVar[int]
     UNUSABLE_RESULT_FIELD_NUMBER: _ClassVar[int]
+    PARK_FIELD_NUMBER: _ClassVar[int]
     reason: str
     terminal: bool
     output: str
     retry_after_millis: int
     code_mismatch: bool
     unusable_result: bool
-    def __init__(self, reason: _Optional[str] = ..., terminal: bool = ..., output: _Optional[str] = ..., retry_after_millis: _Optional[int] = ..., code_mismatch: bool = ..., unusable_result: bool = ...) -> None: ...
+    park: bool
+    def __init__(self, reason: _Optional[str] = ..., terminal: bool = ..., output: _Optional[str] = ..., retry_after_millis: _Optional[int] = ..., code_mismatch: bool = ..., unusable_result: bool = ..., park: bool = ...) -> None: ...
 
 class ProgressReport(_message.Message):
     __slots__ = ("output", "callback_seconds")
