@@ -74,6 +74,12 @@ func TestPromotionLeavesTheWorkOfAnotherProgram(t *testing.T) {
 	d.want(cli.ExitRefused, "build promote shop/2", "report.v1", "--take")
 	d.want(0, "build promote shop/2 --take")
 	d.want(0, "execution start note --job --wait", "ran on [shop/2]")
+	d.want(0, "build promote shop/1", "gives report back", "pawl build promote shop/1 --release note")
+	d.want(0, "execution start report --wait")
+	d.want(0, "execution start note --job --wait", "ran on [shop/1]")
+	d.want(0, "build promote shop/1 --release note")
+	d.want(0, "execution start note --job --wait", "ran on []")
+	d.want(cli.ExitRefused, "build promote shop/2", "report.v1", "--take")
 }
 
 func TestStoppedProgramKeepsItsNames(t *testing.T) {
@@ -106,7 +112,7 @@ func TestFirstBuildAdoptsItsStoppedWorkers(t *testing.T) {
 	d.serveAndStop("preorder.v1", "buy.v1", "note")
 	d.serveAndStop("buy.v1", "note")
 	d.serveNames("shop/1", "buy.v1", "note")
-	d.want(0, "build promote shop/1")
+	d.want(0, "build promote shop/1", "replaces the workers without a build that serve buy.v1", "pawl build promote shop/none")
 	d.want(0, "execution start note --job --wait", "ran on [shop/1]")
 }
 

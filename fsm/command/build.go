@@ -118,10 +118,19 @@ type PromoteBuild struct {
 	Foreign []string
 	// Omitted lists the queues that the application's workers without a build serve, and that the build lacks.
 	Omitted []string
+	// Release lists the steps and functions that the application gives back to their former owners.
+	Release []string
 }
 
 func (c *PromoteBuild) auditTarget() string {
 	return Join(c.Build, " to ", Itoa(int64(c.Percent)), "%")
+}
+
+func (c *PromoteBuild) feature() *Feature {
+	if len(c.Release) > 0 {
+		return featureRelease
+	}
+	return FeatureBuilds
 }
 
 func (c *PromoteBuild) fields(f *store.Codec) {
@@ -130,6 +139,7 @@ func (c *PromoteBuild) fields(f *store.Codec) {
 	f.Flag(3, &c.Take)
 	store.Each(f, 4, &c.Foreign, store.Str)
 	store.Each(f, 5, &c.Omitted, store.Str)
+	store.Each(f, 6, &c.Release, store.Str)
 }
 
 func (c *PromoteBuild) validate() *Rejection {
@@ -138,6 +148,10 @@ func (c *PromoteBuild) validate() *Rejection {
 		return BadField("percent", "must be from 0 to 100")
 	case max(len(c.Foreign), len(c.Omitted)) > MaxBuildDeclarations:
 		return BadField("build", "lacks more than ", Itoa(MaxBuildDeclarations), " functions and steps of the workers that it replaces")
+	case len(c.Release) > MaxBuildDeclarations:
+		return BadField("release", "must have at most ", Itoa(MaxBuildDeclarations), " names")
+	case len(c.Release) > 0 && (c.Take || c.Percent < FullShare):
+		return BadField("release", "needs a full promotion without take")
 	case c.Percent < FullShare && IsNoBuild(c.Build):
 		return BadField("percent", "must be 100, because workers without a build cannot be a canary")
 	}

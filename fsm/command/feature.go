@@ -120,4 +120,6 @@ var featureDomainDeclarations = &Feature{DomainsOwnDeclarations, "a registration
 // FeatureForwardOnly covers Rules06 and ResolveCall.
 var FeatureForwardOnly = &Feature{ForwardOnly, "forward-only functions are unavailable until all nodes are upgraded"}
 
+var featureRelease = &Feature{RecordedOwners, "names can be released only after all nodes are upgraded"}
+
 var featurePrograms = &Feature{RecordedOwners, "the programs of workers are recorded only after all nodes are upgraded"}

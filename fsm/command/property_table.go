@@ -128,7 +128,7 @@ var Table = [...]Declaration{
 	171: {empty[ResolveCall], FeatureForwardOnly, urgent, FinishesWork, NoTasks, NotMasked, Audit{OfExecution, "execution.resolve"}},
 
 	180: {empty[RegisterBuild], FeatureByFields, normal, AddsMetadata, NoTasks, NotMasked, Audit{OfTarget, "build.register"}},
-	181: {empty[PromoteBuild], FeatureBuilds, urgent, AddsMetadata, NoTasks, NotMasked, Audit{OfTarget, "build.promote"}},
+	181: {empty[PromoteBuild], FeatureByFields, urgent, AddsMetadata, NoTasks, NotMasked, Audit{OfTarget, "build.promote"}},
 	182: {empty[DeleteBuild], FeatureBuilds, normal, NoGrowth, NoTasks, NotMasked, Audit{OfTarget, "build.delete"}},
 	183: {empty[SetBuildWaker], FeatureBuilds, urgent, NoGrowth, NoTasks, NotMasked, Audit{OfTarget, "build.wake"}},
 	184: {empty[RecordProgram], featurePrograms, normal, NoGrowth, NoTasks, NotMasked, notAudited},

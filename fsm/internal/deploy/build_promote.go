@@ -19,7 +19,11 @@ func PromoteBuild(s *state.State, c *command.PromoteBuild) (command.Result, *com
 		return command.Result{}, rej
 	}
 	before, _ := s.Applications.Get(app)
+	rolledBack := RolledBackNames(s, c)
+	released, rej := releasedNames(s, c)
 	switch {
+	case rej != nil:
+		return command.Result{}, rej
 	case c.Percent < command.FullShare && c.Build == before.Current:
 		return command.Result{}, command.Reject(command.Conflict, "build ", command.Quote(c.Build), " is current, so it receives all work that no canary does; ",
 			"to lower its share, run `pawl build promote` for another build")
@@ -38,7 +42,10 @@ func PromoteBuild(s *state.State, c *command.PromoteBuild) (command.Result, *com
 	after := setShares(s, c, before)
 	s.Out.BuildsChanged = true
 	dispatch.BeginBuildSweep(s)
-	return command.Result{Repeated: after == before && !c.Take}, updateOwnedNames(s, app, c.Percent == command.FullShare)
+	if rej := returnNames(s, c, rolledBack, released); rej != nil {
+		return command.Result{}, rej
+	}
+	return command.Result{Repeated: after == before && !c.Take && len(released) == 0}, updateOwnedNames(s, app, c.Percent == command.FullShare)
 }
 
 // setShares stores and returns the application after a promotion.
@@ -75,6 +82,7 @@ func IsForeignStep(s *state.State, c *command.PromoteBuild, n state.CodeName) bo
 // because their functions call their own.
 func claimNames(s *state.State, c *command.PromoteBuild, before state.Application) *command.Rejection {
 	app, full := build.ApplicationOf(c.Build), c.Percent == command.FullShare
+	taken := formerOwners(s, c)
 	for _, n := range build.CodeOf(s, c.Build).Names() {
 		o, _ := s.Owners.Get(n)
 		switch {
@@ -86,6 +94,11 @@ func claimNames(s *state.State, c *command.PromoteBuild, before state.Applicatio
 		default:
 			return command.Reject(command.Conflict, n.Kind(), " ", command.Quote(n.Name), " belongs to application ", command.Quote(o.Application),
 				"; rename it, or add --take to `pawl build promote ", c.Build, "` to receive its new work")
+		}
+		if former, ok := taken[n]; ok {
+			o.TakenFrom, o.TakenAt = former, s.Now
+		} else if o.Application != app {
+			o.TakenFrom, o.TakenAt = "", 0
 		}
 		if o.Application = app; full && !n.Step && o.Baseline == nil {
 			o.Baseline = plainDeclaration(s, n.Name)

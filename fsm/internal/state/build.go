@@ -184,7 +184,9 @@ func compareCodeName(a, b CodeName) int {
 type NameOwner struct {
 	Application string
 	// Baseline has the triggers and tools from before a current build first declared the function, and is nil until then.
-	Baseline *command.BuildFunction
+	Baseline  *command.BuildFunction
+	TakenAt   types.Millis // when a promotion with Take transferred the name from another owner, or 0
+	TakenFrom string       // that application, or "" for the workers without a build
 }
 
 func nameOwnerFields(f *store.Codec, n *CodeName, o *NameOwner) {
@@ -192,6 +194,8 @@ func nameOwnerFields(f *store.Codec, n *CodeName, o *NameOwner) {
 	f.Flag(2, &n.Step)
 	store.Str(f, 3, &o.Application)
 	store.Optional(f, 4, &o.Baseline, (*command.BuildFunction).DeclaredFields)
+	store.Signed(f, 5, &o.TakenAt)
+	store.Str(f, 6, &o.TakenFrom)
 }
 
 // RecordedProgram is a program whose workers have connected without a build. It is never changed in place.

@@ -7,6 +7,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/internal/build"
 	"github.com/pawlhq/pawl/fsm/internal/deploy"
+	"github.com/pawlhq/pawl/fsm/internal/state"
 	"github.com/pawlhq/pawl/fsm/types"
 )
 
@@ -136,6 +137,11 @@ func (v View) OmittedQueues(app string) []string {
 // types that it would share with one.
 func (v View) PromotionConflicts(c *command.PromoteBuild) []deploy.NameConflict {
 	return deploy.PromotionConflicts(StateOf(v), c)
+}
+
+// RolledBackNames returns the names that were taken from other owners after the build that a promotion returns to.
+func (v View) RolledBackNames(c *command.PromoteBuild) []state.CodeName {
+	return deploy.RolledBackNames(StateOf(v), c)
 }
 
 // NameConflicts returns up to 256 names that a promoted build and another application or program both declare.

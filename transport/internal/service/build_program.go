@@ -90,6 +90,9 @@ func comparePrograms(v fsm.View, b *apiv1.Build, workers queueWorkers, c *fsm.Pr
 			continue
 		case len(taken) > 0 && !c.Take && (len(others) > 0 || !isFirst):
 			return nil, needsTake(b, p, taken, others)
+		case len(taken) > 0 && !c.Take && len(warnings) == 0:
+			warnings = append(warnings, fmt.Sprintf("application %q replaces the workers without a build that serve %s, such as %q; "+
+				"if they are another program, run `pawl build promote %[1]s/%[4]s`, and rename these names in the build", b.Application, listNames(taken), p.Worker, fsm.NoBuild))
 		}
 		if isFirst || i < len(connected) { // After the first promotion, the stopped workers are those that the builds have replaced.
 			omitted, _ := partition(queuesOf(p), func(q string) bool { return !declaresQueue(b, q) })
@@ -134,6 +137,51 @@ func takeWarnings(v fsm.View, b *apiv1.Build, c *fsm.PromoteBuild) (warnings []s
 	}
 	for _, owner := range slices.Sorted(maps.Keys(taken)) {
 		warnings = append(warnings, fmt.Sprintf("--take transfers %s from %s, so their callers will run the code of %s", listNames(taken[owner]), owner, b.Name))
+		if triggers := triggersOf(v, taken[owner]); len(triggers) > 0 {
+			warnings = append(warnings, fmt.Sprintf("--take replaces the triggers %s of %s with those of %s, so their events and schedules may start nothing",
+				listNames(triggers), owner, b.Name))
+		}
+	}
+	return warnings
+}
+
+// triggersOf returns the declared triggers of the functions among some queues.
+func triggersOf(v fsm.View, queues []string) (names []string) {
+	for _, queue := range queues {
+		if function, _, ok := def.ParseFunctionQueue(queue); ok {
+			for _, t := range v.Triggers(function) {
+				if !t.Removed {
+					names = append(names, function+"."+t.Name)
+				}
+			}
+		}
+	}
+	return sortedSet(names)
+}
+
+// rollbackWarnings says which taken names a rollback gives back, and which ones the application keeps.
+func rollbackWarnings(v fsm.View, c *fsm.PromoteBuild) (warnings []string) {
+	app, current := fsm.ApplicationOf(c.Build), c.Build
+	if c.Percent == 0 {
+		current = v.PromotedBuilds(app)[0]
+	}
+	code, _ := v.BuildDeclarations(current)
+	var returned, kept []string
+	for _, n := range v.RolledBackNames(c) {
+		declared := slices.ContainsFunc(code.Steps, func(x fsm.SetStepDefaults) bool { return x.Name == n.Name })
+		switch {
+		case n.Step && declared && !slices.Contains(c.Release, n.Name):
+			kept = append(kept, n.Name)
+		case !isNoBuild(current):
+			returned = append(returned, n.Name)
+		}
+	}
+	if len(returned) > 0 {
+		warnings = append(warnings, fmt.Sprintf("the rollback gives %s back to their owners from before --take, so keep those workers running", listNames(returned)))
+	}
+	if len(kept) > 0 {
+		warnings = append(warnings, fmt.Sprintf("application %q keeps the JSON tasks, jobs and remote calls of %s, which it received through --take; "+
+			"to give them back, run `pawl build promote %s --release %s`", app, listNames(kept), current, strings.Join(kept, ",")))
 	}
 	return warnings
 }

@@ -21,7 +21,7 @@ const (
 
 // Promote changes a build's share of new executions.
 func (b *builds) Promote(ctx context.Context, req *apiv1.PromoteBuildRequest) (*apiv1.PromoteBuildResponse, error) {
-	c := &fsm.PromoteBuild{Build: req.Name, Percent: fullShare, Take: req.Take}
+	c := &fsm.PromoteBuild{Build: req.Name, Percent: fullShare, Take: req.Take, Release: req.Release}
 	if req.Percent != nil {
 		if *req.Percent < 0 || *req.Percent > fullShare {
 			return nil, wire.ChangeError(wire.BadField("percent", "must be from 0 to 100"))
@@ -60,7 +60,7 @@ func (b *builds) Promote(ctx context.Context, req *apiv1.PromoteBuildRequest) (*
 		res.Warnings = append(res.Warnings, conflicts...)
 	}
 	res.Warnings = append(canaryWarnings(before, res.Build, c.Percent), res.Warnings...)
-	res.Warnings = append(res.Warnings, migrationWarnings(before, c)...)
+	res.Warnings = slices.Concat(res.Warnings, migrationWarnings(before, c), rollbackWarnings(before, c))
 	out, err := b.change(ctx, req.RequestId, req.DryRun, c)
 	if err != nil {
 		return nil, err

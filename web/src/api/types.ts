@@ -287,7 +287,7 @@ export type BuildStatus = 'STATUS_UNSPECIFIED' | 'REGISTERED' | 'CANARY' | 'CURR
 export interface BuildOutcomes { completed?: string; failed?: string; terminated?: string; failureRate?: number; meanDurationMillis?: string; open?: string; stalled?: string; parked?: string; }
 export interface RegisterBuildRequest { name?: string; functions?: RegisterFunctionRequest[]; steps?: StepDefaults[]; domainSteps?: string[]; }
 export interface RegisterBuildResponse { status?: BuildStatus; warnings?: string[]; position?: string; }
-export interface PromoteBuildRequest { name?: string; percent?: number; force?: boolean; take?: boolean; requestId?: string; dryRun?: boolean; skipWorkerCheck?: boolean; }
+export interface PromoteBuildRequest { name?: string; percent?: number; force?: boolean; take?: boolean; requestId?: string; dryRun?: boolean; skipWorkerCheck?: boolean; release?: string[]; }
 export interface PromoteBuildResponse { build?: Build; replaced?: string[]; warnings?: string[]; position?: string; }
 export interface ListBuildsRequest { application?: string; read?: Read; }
 export interface ListBuildsResponse { builds?: Build[]; unreached?: string[]; position?: string; }

@@ -130,6 +130,7 @@ or parked than on the current build. Use --dry-run to check that first.`,
 	c.Flags().BoolVar(&req.Force, "force", false, "promote the build even if it lacks workers, has a failing endpoint or removes a name that is in use; that work then waits")
 	c.Flags().BoolVar(&req.SkipWorkerCheck, "skip-worker-check", false, "promote the build even if it lacks workers or has a failing endpoint, but still check for removed names; use it if the workers scale to zero")
 	c.Flags().BoolVar(&req.Take, "take", false, "take over the function and step names that another application or program serves")
+	c.Flags().StringSliceVar(&req.Release, "release", nil, "give these steps or functions back to their former owner, for example after a rollback")
 	return cli.WithDryRun(c)
 }
 

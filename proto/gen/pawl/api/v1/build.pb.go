@@ -585,8 +585,11 @@ type PromoteBuildRequest struct {
 	// Promote the build even if some of its queues have no worker, and do not probe its endpoint. Unlike
 	// force, this keeps the check for removed names. Use it for workers that scale to zero.
 	SkipWorkerCheck bool `protobuf:"varint,20,opt,name=skip_worker_check,json=skipWorkerCheck,proto3" json:"skip_worker_check,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Steps and functions to give back to the application from which they were taken, or else to the
+	// workers without a build. The build may declare such a step, but not such a function.
+	Release       []string `protobuf:"bytes,21,rep,name=release,proto3" json:"release,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PromoteBuildRequest) Reset() {
@@ -666,6 +669,13 @@ func (x *PromoteBuildRequest) GetSkipWorkerCheck() bool {
 		return x.SkipWorkerCheck
 	}
 	return false
+}
+
+func (x *PromoteBuildRequest) GetRelease() []string {
+	if x != nil {
+		return x.Release
+	}
+	return nil
 }
 
 type PromoteBuildResponse struct {
@@ -1123,7 +1133,7 @@ const file_pawl_api_v1_build_proto_rawDesc = "" +
 	"\x15RegisterBuildResponse\x121\n" +
 	"\x06status\x18\x01 \x01(\x0e2\x19.pawl.api.v1.Build.StatusR\x06status\x12\x1a\n" +
 	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12\x1a\n" +
-	"\bposition\x18\x03 \x01(\tR\bposition\"\xe2\x01\n" +
+	"\bposition\x18\x03 \x01(\tR\bposition\"\xfc\x01\n" +
 	"\x13PromoteBuildRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
 	"\apercent\x18\x02 \x01(\x05H\x00R\apercent\x88\x01\x01\x12\x14\n" +
@@ -1132,7 +1142,8 @@ const file_pawl_api_v1_build_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x05 \x01(\tR\trequestId\x12\x17\n" +
 	"\adry_run\x18\x06 \x01(\bR\x06dryRun\x12*\n" +
-	"\x11skip_worker_check\x18\x14 \x01(\bR\x0fskipWorkerCheckB\n" +
+	"\x11skip_worker_check\x18\x14 \x01(\bR\x0fskipWorkerCheck\x12\x18\n" +
+	"\arelease\x18\x15 \x03(\tR\areleaseB\n" +
 	"\n" +
 	"\b_percent\"\x94\x01\n" +
 	"\x14PromoteBuildResponse\x12(\n" +

@@ -118,7 +118,7 @@ class RegisterBuildResponse(_message.Message):
     def __init__(self, status: _Optional[_Union[Build.Status, str]] = ..., warnings: _Optional[_Iterable[str]] = ..., position: _Optional[str] = ...) -> None: ...
 
 class PromoteBuildRequest(_message.Message):
-    __slots__ = ("name", "percent", "force", "take", "request_id", "dry_run", "skip_worker_check")
+    __slots__ = ("name", "percent", "force", "take", "request_id", "dry_run", "skip_worker_check", "release")
     NAME_FIELD_NUMBER: _ClassVar[int]
     PERCENT_FIELD_NUMBER: _ClassVar[int]
     FORCE_FIELD_NUMBER: _ClassVar[int]
@@ -126,6 +126,7 @@ class PromoteBuildRequest(_message.Message):
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     DRY_RUN_FIELD_NUMBER: _ClassVar[int]
     SKIP_WORKER_CHECK_FIELD_NUMBER: _ClassVar[int]
+    RELEASE_FIELD_NUMBER: _ClassVar[int]
     name: str
     percent: int
     force: bool
@@ -133,7 +134,8 @@ class PromoteBuildRequest(_message.Message):
     request_id: str
     dry_run: bool
     skip_worker_check: bool
-    def __init__(self, name: _Optional[str] = ..., percent: _Optional[int] = ..., force: bool = ..., take: bool = ..., request_id: _Optional[str] = ..., dry_run: bool = ..., skip_worker_check: bool = ...) -> None: ...
+    release: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, name: _Optional[str] = ..., percent: _Optional[int] = ..., force: bool = ..., take: bool = ..., request_id: _Optional[str] = ..., dry_run: bool = ..., skip_worker_check: bool = ..., release: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class PromoteBuildResponse(_message.Message):
     __slots__ = ("build", "replaced", "warnings", "position")
