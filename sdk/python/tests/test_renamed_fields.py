@@ -73,8 +73,11 @@ LINES = {"lines": [{"cents": 1}]}
 )
 def test_comparison(origins: list[Any], code: Callable[..., None], data: dict[str, Any], problem: str) -> None:
     declared = [json.loads(declare_fields(Signature(f, "f").input.shape)) if f else "*" for f in origins]
-    found = input_problem(Signature(code, "f"), json.dumps(data), json.dumps({"input": declared, "state": []}))
+    arguments = Signature(code, "f"), json.dumps(data), json.dumps({"input": declared, "state": []})
+    found = input_problem(*arguments, forward_only=False)
     assert problem in found if problem else not found
+    strictest = input_problem(*arguments, forward_only=True)
+    assert RENAMED in strictest if code is variadic else strictest == found
 
 
 def promote(client: pawl.Client, build: str, percent: int = 100) -> str:

@@ -20,6 +20,7 @@ _MAX_DEPTH = 8
 _MAX_NODES = _MAX_BYTES // 8  # More cannot fit.
 _MAX_NAMES = 20  # of fields in one message
 _ANY = "*"  # the declaration of code whose fields are unknown, and the key of an object that accepts any field
+_EXTRA = "extra"  # the value of that key if the object only keeps other fields, and has no validator that converts them
 
 
 @lru_cache(1024)
@@ -35,13 +36,13 @@ def declare_fields(shape: Shape) -> str:
     return ""
 
 
-def input_problem(signature: Signature, text: str, origins: str) -> str:
+def input_problem(signature: Signature, text: str, origins: str, forward_only: bool) -> str:
     """Explains why an input was written for other parameters, or returns the empty string."""
     if not (earlier := _other_origins(signature.input.shape, origins, "input")):
         return ""
     members = split_object(text or "{}")
     text = join_object({name: value for name, value in members.items() if name not in METADATA_NAMES})
-    changes = _Changes(signature.input.parse(text, strict=True), signature.input.shape, earlier)
+    changes = _Changes(signature.input.parse(text, strict=True), signature.input.shape, earlier, forward_only)
     if changes.unknown:
         return f"the input was written for other code: {changes.names()}; declare both fields, or roll back"
     if changes.incompatible:
@@ -87,7 +88,7 @@ class _Describer:
         return member.name
 
     def _object(self, member: Member, depth: int) -> dict[str, Any]:
-        node: dict[str, Any] = {_ANY: _ANY} if _accepts_any_field(member) else {}
+        node: dict[str, Any] = {_ANY: others} if (others := _other_fields(member)) else {}
         for field in member.fields:
             keys, child = dict.fromkeys((*field.input_keys, field.output_key)), self.describe(field.shape, depth - 1)
             prefix = "!" if len(keys) == 1 and _is_required(member, field) else "?"
@@ -95,12 +96,14 @@ class _Describer:
         return node
 
 
-def _accepts_any_field(member: Member) -> bool:
-    """Reports whether the code can read a field that it does not declare, and so may convert an old one."""
+def _other_fields(member: Member) -> str:
+    """Returns _ANY if a validator may convert undeclared fields, _EXTRA if the code can only read them, or ""."""
     config = getattr(member.cls, "model_config", None) or getattr(member.cls, "__pydantic_config__", None) or {}
     decorators = getattr(member.cls, "__pydantic_decorators__", None)
     validators = (v for kind in ("model_validators", "root_validators") for v in getattr(decorators, kind, {}).values())
-    return config.get("extra") == "allow" or any(validator.info.mode != "after" for validator in validators)
+    if any(validator.info.mode != "after" for validator in validators):
+        return _ANY
+    return _EXTRA if config.get("extra") == "allow" else ""
 
 
 def _is_required(member: Member, field: Field) -> bool:
@@ -113,7 +116,9 @@ def _is_required(member: Member, field: Field) -> bool:
 class _Changes:
     """The result of comparing data with the current declaration and with its origins."""
 
-    def __init__(self, data: Any, shape: Shape, origins: Sequence[Any]) -> None:
+    def __init__(self, data: Any, shape: Shape, origins: Sequence[Any], forward_only: bool = False) -> None:
+        # A released program may read the old field from **kwargs. A forward-only function must declare that field.
+        self._exempt = (_ANY,) if forward_only else (_ANY, _EXTRA)
         self.unknown: set[str] = set()  # the paths of the fields that may have been renamed
         self.missing: set[str] = set()
         self.incompatible = False  # A changed declaration may explain why the data cannot be decoded.
@@ -144,7 +149,7 @@ class _Changes:
                 self._visit(item, child, nested, f"{path}{name}.")
                 continue
             index = next((i for i, origin in enumerate(nested) if origin is not None), None)
-            if index is None or _ANY in declared:
+            if index is None or declared.get(_ANY) in self._exempt:
                 continue
             self.incompatible |= index == 0 and nested[0] != _ANY
             for other in (key[1:] for key in absent):

@@ -155,7 +155,9 @@ class Invocation:
         input, is_method = machine.input, code.entity is not None
         if is_method:
             input, self.entity_key = split_key(input)
-        if self.field_origins and (problem := input_problem(code.signature, input, self.field_origins)):
+        if (origins := self.field_origins) and (
+            problem := input_problem(code.signature, input, origins, machine.forward_only)
+        ):
             if machine.strict or machine.matcher.exact_state:
                 machine.abort(branch, problem, mismatch=True)
             _warn_of_old_input(code.name, problem)

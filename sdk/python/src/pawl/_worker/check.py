@@ -18,7 +18,7 @@ from pawl._replay.guards import guard_strict_functions
 from pawl._replay.invocation import BLOCK_SECONDS, BLOCKED, Code, Invocation, silence_replays
 from pawl._replay.machine import Machine
 from pawl._replay.matcher import Declares
-from pawl._replay.records import CHILD, FINISHED_RUN, RULES_0_3
+from pawl._replay.records import CHILD, FINISHED_RUN, RULES_0_3, RULES_0_6
 from pawl._replay.rules import under_rules
 from pawl._replay.sampler import TEST_EVENTS, Samplers
 from pawl._targets import declares
@@ -132,7 +132,8 @@ def _replay(client: Client, code: Code, id: str, known_names: Declares, warnings
     # A method that waits for its entity has no state yet, so only its input can be checked.
     if code.entity is not None and not any(record.ref == ENTITY_RECORD for record in records):
         arguments, _ = split_key(execution.input)
-        if code.strict and (problem := input_problem(code.signature, arguments, page.field_origins)):
+        forward_only = (page.rules or code.selected_rules) == RULES_0_6
+        if code.strict and (problem := input_problem(code.signature, arguments, page.field_origins, forward_only)):
             return True, problem
         return False, _input_problem(code, execution.input, page.rules or code.selected_rules)
     invocation = Invocation(under_rules(code, page.rules), id, execution.input, records, known, known_names)
