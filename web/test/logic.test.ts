@@ -1,6 +1,6 @@
 // What needs no browser.
 import { expect, test } from '@playwright/test'
-import { entriesOf } from '../src/agent/records'
+import { entriesOf, usageOf } from '../src/agent/records'
 import { matches } from '../src/api/pattern'
 import type { Task } from '../src/api/types'
 import { toJson, toYaml } from '../src/definition/yaml'
@@ -240,6 +240,43 @@ test('a conversation shows a request once, and an approval after the step that a
   }))
   const shown = entriesOf(tasks).map((entry) => (entry.type === 'message' ? entry.text : entry.task?.name))
   expect(shown).toEqual(['Refund it', 'support.model', 'ask', 'yes', 'pay'])
+})
+
+test("a conversation reads LangChain's records and a tool's error, and a usage report only adds tokens", () => {
+  const task = (ref: string, input: object, output: object): Task => ({
+    kind: '$step',
+    ref,
+    name: ref.split('__')[0],
+    status: 'COMPLETED',
+    input: JSON.stringify(input),
+    output: JSON.stringify(output),
+  })
+  const call = { id: 'c1', name: 'find', args: { order: 7 } }
+  const content = [
+    { type: 'reasoning', reasoning: 'Hm.' },
+    { type: 'text', text: 'One moment.' },
+  ]
+  const usage = { input: 20, output: 10, total: 30 }
+  const report = task('support.model__2__usage', { operation: 'usage', call: 'c1' }, { usage })
+  const entries = entriesOf([
+    task('support.model', {}, { response: { type: 'ai', content, tool_calls: [call] } }),
+    task('support.tool.find', { id: 'c1', name: 'find' }, { error: { type: 'NotFound', message: 'no such order' } }),
+    report,
+    task('support.model__3', {}, { response: { type: 'ai', content: 'Sorry.', tool_calls: [] } }),
+    task('support.model__4', {}, { response: { type: 'ai', content: '', tool_calls: [call] } }),
+  ])
+  expect(entries).toMatchObject([
+    {
+      parts: [
+        { type: 'reasoning', text: 'Hm.' },
+        { type: 'text', text: 'One moment.' },
+        { name: 'find', result: { label: 'Error', text: 'NotFound: no such order' } },
+      ],
+    },
+    { parts: [{ type: 'text', text: 'Sorry.' }] },
+    { parts: [{ name: 'find', arguments: '{"order":7}' }] },
+  ])
+  expect(usageOf(report)).toEqual(usage)
 })
 
 test('a conversation shows the structured output and tool arguments that each adapter stores as JSON', () => {

@@ -4,7 +4,7 @@ import { call } from '../api/call'
 import type { Task } from '../api/types'
 import { sum } from '../format'
 import { type Inspected, isModelCall, isOpen } from '../execution/rows'
-import { entriesOf, type Entry, isMessage, type Usage, usageOf } from './records'
+import { entriesOf, type Entry, isMessage, isUsageReport, type Usage, usageOf } from './records'
 
 /** A page ends after this many model calls, tasks or characters of payloads. One response can hold a page. */
 const pageTurns = 20
@@ -113,7 +113,7 @@ function summarize(task: Task): Summary {
     ended,
     length: input.length + output.length,
     open: isOpen(task),
-    startsTurn: isModelCall(task) && !task.retriedOf,
+    startsTurn: isModelCall(task) && !task.retriedOf && !isUsageReport(task),
     message: isMessage(task),
     usage: usageOf(task),
   }

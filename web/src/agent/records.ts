@@ -48,6 +48,9 @@ const hiddenKinds = ['$function', '$value', '$compensation', '$reply', 'SET_VARI
 
 const isToolCall = ({ kind, name = '' }: Task): boolean => kind === '$step' && /\.tool(\.|$)/.test(name)
 
+/** Reports whether a call of the model step only charges the tokens that a tool has used. */
+export const isUsageReport = (task: Task): boolean => isModelCall(task) && fieldsOf(task.input).operation === 'usage'
+
 export const isMessage = ({ kind = '', status }: Task): boolean => !!messageRoles[kind] && status === 'COMPLETED'
 
 const display = (value: unknown): string => (typeof value === 'string' ? value : stringify(value))
@@ -68,6 +71,7 @@ export function entriesOf(tasks: Task[], input = '{}'): Entry[] {
   const ordered = tasks.toSorted((a, b) => timeOf(a) - timeOf(b))
   const newestAttempts = new Map(ordered.map((task) => [task.ref, task])).values()
   for (const task of newestAttempts) {
+    if (isUsageReport(task)) continue
     if (isModelCall(task)) {
       const { model, prompt } = fieldsOf(task.input)
       const completed = task.status === 'COMPLETED'
@@ -123,15 +127,28 @@ function resultOf({ status, output, reason }: Task): ToolCall['result'] {
   const record = fieldsOf(output)
   if ('modelError' in record) return { label: 'Error', text: display(record.modelError) }
   if ('output' in record) return { label: 'Result', text: display(record.output) }
+  const { type, message } = asObject(record.error)
+  if (message !== undefined) return { label: 'Error', text: [type, message].map(asText).filter(Boolean).join(': ') }
   const deferred = record.kind === 'approval_required' || record.kind === 'call_deferred'
   return { label: deferred ? 'Deferred' : 'Result', text: display(record) }
 }
 
-/** Reads the parts of Pydantic AI, the output of the OpenAI Agents SDK, or the content of the Vercel AI SDK. */
+/** Reads the parts of Pydantic AI, the output of the OpenAI Agents SDK, or the content of the Vercel AI SDK or LangChain. */
 function partsOf(output = '{}'): Part[] {
   const response = asObject(fieldsOf(output).response)
+  if (response.type === 'ai') return langChainParts(response)
   const items = response.parts ?? response.output ?? response.content
   return Array.isArray(items) ? items.flatMap(partOf) : [{ type: 'other', text: output }]
+}
+
+function langChainParts({ content, tool_calls }: Fields): Part[] {
+  const blocks = Array.isArray(content) ? content : [content]
+  return [
+    ...blocks.flatMap((block) => (asObject(block).type ? partOf(block) : textPart('text', { text: block }))),
+    ...asList(tool_calls)
+      .map(asObject)
+      .map(({ id, name, args }) => toolCall(id, name, args)),
+  ]
 }
 
 function partOf(value: unknown): Part | Part[] {
@@ -151,10 +168,10 @@ function partOf(value: unknown): Part | Part[] {
   return { type: 'other', text: stringify(value) }
 }
 
-function textPart(type: TextPart['type'], { text, content, summary }: Fields): TextPart[] {
+function textPart(type: TextPart['type'], { text, content, summary, reasoning }: Fields): TextPart[] {
   const blocks = [...asList(summary), ...asList(content)].map(asObject).map((block) => block.text ?? block.refusal)
   // Structured output is stored as an object, so that its fields can be masked.
-  const texts = [text, content, ...blocks].map((value) => (Array.isArray(value) ? '' : display(value ?? '')))
+  const texts = [text, content, reasoning, ...blocks].map((value) => (Array.isArray(value) ? '' : display(value ?? '')))
   const joined = texts.filter(Boolean).join('\n')
   return joined ? [{ type, text: joined }] : []
 }
