@@ -33,6 +33,7 @@ import { remainingEffectsIn } from './entity/remaining-effects.js'
 import { scope } from './replay/branch.js'
 import { ConcurrentWaits, followsCodeOrder } from './replay/concurrent-waits.js'
 import { type CallRecord, isWait } from './replay/journal.js'
+import { LazySet } from './replay/lazy.js'
 import { type FaultKind, Machine, type MachineConfig } from './replay/machine.js'
 import { entityRef } from './replay/records.js'
 import { isForwardOnly, rulesOf, type Spec } from './spec.js'
@@ -77,6 +78,8 @@ export class Activation extends Machine {
   readonly guards = new Map<string, boolean>()
   /** The bodies of the steps that the run has called, by name. */
   readonly stepBodies = new Map<string, Spec['body']>()
+  /** The reference names of the calls that have the option onError. */
+  readonly raisingCalls = new LazySet<string>()
   /** Set in a method of an entity. The key is parsed on first use. */
   entityState: EntityState | undefined
   entityKey: string | undefined

@@ -9,10 +9,8 @@ import { currentBranch, scope } from './replay/branch.js'
 import { currentStep, requireStep, StepScope } from './step-scope.js'
 import { classicTerminal } from './terminal-errors.js'
 import type { MustBeJson } from './types.js'
+import { maxCheckpointBytes } from './worker/checkpoints.js'
 import type { Attempt } from './worker/step-run.js'
-
-/** The cluster's limit for a checkpoint. */
-const maxCheckpointBytes = 64 << 10
 
 /**
  * Describes the running step. In a plain call outside a worker, the number is 0 and the key is random.

@@ -311,6 +311,7 @@ export function invoke<Out>(target: Spec, kind: CallKind, input: unknown, closur
     strict,
     compensationWas: compensation?.was,
   })
+  if (call.raiseErrors && slot instanceof Call) run.raisingCalls.add(slot.record.ref)
   if (run.forwardOnly && startsExecution(kind) && slot instanceof Call) checkArguments(run, target, slot)
   return slot
 }

@@ -11,6 +11,12 @@ export abstract class StepScope {
   ended = false
   /** Called before the body calls another step or a durable agent. It throws to forbid the call. */
   onNestedCall: ((callee: string) => void) | undefined
+  /** Counters that an adapter stores beside the checkpoint. The step's own code does not see them. */
+  notes: object = {}
+  /** If the attempt fails, a forward-only function parks the call instead of retrying it. */
+  parks = false
+  /** If the attempt fails, its output has these members beside the error. */
+  failureFields: object | undefined
   abstract readonly attempt: Required<Attempt>
   abstract readonly logger: Logger
   abstract readonly resources: ReadonlyMap<object, unknown>
@@ -21,6 +27,11 @@ export abstract class StepScope {
   abstract callbackUrl(handle: CallbackHandle): Promise<string> | string
   abstract emit(chunk: unknown): Promise<void> | void
   abstract flush(): Promise<void> | void
+
+  /** Replaces the notes for the next attempt. It never throws. */
+  saveNotes(notes: object): void {
+    this.notes = notes
+  }
 }
 
 /** Returns the scope of the running step, or undefined in ordinary code. It throws inside a durable function. */

@@ -10,7 +10,13 @@ import type { Transforms } from './transforms.js'
 export interface AgentCall {
   /** The number of model calls so far. */
   turns: number
-  /** It is undefined for generateText, and if the settings lack `_internal`. */
+  /** The run is a call of streamText. */
+  streams?: boolean
+  /** A hook of another run, such as prepareStep, has started this run. */
+  nested?: boolean
+  /** The telemetry settings hide the run's text or its output setting from the observer. */
+  hidesOutput?: boolean
+  /** Set only for streamText in a classic function, if the settings include `_internal`. */
   transforms?: Transforms
   output?: OutputSpec
   hasOuterMiddleware?: boolean
@@ -27,27 +33,54 @@ export interface StreamPlan {
   /** The step records the lengths of the deltas, because the result of a transform can depend on them. */
   keepsDeltas: boolean
   withheld?: Withheld
+  /** The reason why the function must stall before the model call. */
+  refusal?: string
+}
+
+const publishAdvice =
+  "set the option publish of durable to 'off' (nothing), 'checked' (the final output) or 'live' (the model's raw text)"
+
+/** Follows the option publish. Only a classic function can leave the choice to the adapter. */
+export function planStream(run: AgentRun, agent: AgentSteps, call: AgentCall | undefined): StreamPlan {
+  const { forwardOnly } = run.activation
+  const publish = currentBranch()?.inTool || call?.nested ? 'off' : (agent.publish ?? 'text')
+  if (publish === 'text' || publish === 'text-and-tools') {
+    if (!forwardOnly) return inferPlan(run, agent, call)
+    const refusal = `a streamed run in a forward-only function must declare what clients see; ${publishAdvice}`
+    return { live: false, keepsDeltas: false, refusal }
+  }
+  // A forward-only function does not detect transforms, so it assumes that there is one.
+  const keepsDeltas = forwardOnly || (call ? Boolean(findObstacle(call) || call.transforms?.count) : anyTransform(run))
+  if (publish !== 'checked') return { live: publish === 'live', keepsDeltas }
+  const refusal =
+    !call || call.hidesOutput
+      ? "publish: 'checked' reads the output through the telemetry setting that durable returns; do not replace it, " +
+        'and do not disable recordInputs or recordOutputs'
+      : undefined
+  return { live: false, keepsDeltas, withheld: ['output'], refusal }
 }
 
 /** Selects live tokens only if no code can change them on their way to the agent's caller. */
-export function planStream(run: AgentRun, agent: AgentSteps, call: AgentCall | undefined): StreamPlan {
-  const hidden = agent.publish === 'none' || Boolean(currentBranch()?.inTool)
+function inferPlan(run: AgentRun, agent: AgentSteps, call: AgentCall | undefined): StreamPlan {
   if (!call) {
-    // The request may belong to any run that the observer does not see.
-    const transformed = [...run.calls.values()].some(({ transforms }) => transforms?.count)
-    if (transformed && !hidden) {
+    const transformed = anyTransform(run)
+    if (transformed) {
       const problem = 'experimental_transform needs the telemetry setting that durable returns'
       void run.refuse(`agent ${agent.name}: ${problem}; pass your telemetry to durable`)
     }
-    return { live: !hidden && !transformed, keepsDeltas: transformed }
+    return { live: !transformed, keepsDeltas: transformed }
   }
   const obstacle = findObstacle(call)
   const keepsDeltas = Boolean(obstacle || call.transforms?.count)
-  if (hidden) return { live: false, keepsDeltas }
   if (obstacle) run.warn(agent, `clients receive its text only at the end of each turn, because ${obstacle}`)
   const withheld: Withheld = keepsDeltas ? ['text'] : []
   if (agent.publish === 'text-and-tools') withheld.push('tools')
   return { live: !keepsDeltas, keepsDeltas, withheld: withheld.length > 0 ? withheld : undefined }
+}
+
+/** A request without a known run may belong to any run that the observer does not see. */
+function anyTransform(run: AgentRun): boolean {
+  return [...run.calls.values()].some(({ transforms }) => transforms?.count)
 }
 
 function findObstacle({ hasOuterMiddleware, transforms }: AgentCall): string | undefined {

@@ -6,6 +6,7 @@ import { currentBranch, type Path, scope } from '../replay/branch.js'
 import type { FaultKind } from '../replay/machine.js'
 import type { AgentCall } from './agent-call.js'
 import { Approvals } from './approvals.js'
+import type { DurableOptions } from './durable.js'
 import { EndRecords } from './end-records.js'
 import { ReplayIds } from './ids.js'
 import type { ParsedValues } from './parsed-values.js'
@@ -17,7 +18,9 @@ import type { Usage } from './usage.js'
 export interface AgentSteps {
   name: string
   recordPrompts: boolean
-  publish: 'text' | 'text-and-tools' | 'none'
+  publish: DurableOptions['publish']
+  /** The names of the steps for which the user has set retries, totalTimeout or onError. */
+  ownLimits: Set<string>
   model: InlineStep<unknown>
   io: InlineStep<unknown>
   tools: Map<string, InlineStep<unknown>>
@@ -36,7 +39,7 @@ export class AgentRun {
   readonly turns = new Map<AgentSteps, number>()
   /** The unfinished runs of agents, by the framework's call id. */
   readonly calls = new Map<string, AgentCall>()
-  /** The tokens that tool steps have used since the last model call of each agent. */
+  /** The tokens that tool steps have used since the last model call of each agent, in a classic function. */
   readonly unchargedUsage = new Map<AgentSteps, Usage>()
   readonly downloads = new Map<string, DownloadedFile>()
   /** The ids of the tool calls whose results the framework has not converted to messages yet. */
@@ -100,6 +103,12 @@ export class AgentRun {
   refuse(reason: string, kind?: FaultKind): Promise<never> {
     this.activation.stall(reason, kind)
     return new Promise(() => {})
+  }
+
+  /** Stalls a forward-only function, and warns once in a classic one. */
+  refuseOrWarn(agent: AgentSteps, problem: string, kind?: FaultKind): Promise<never> | undefined {
+    if (this.activation.forwardOnly) return this.refuse(`agent ${agent.name}: ${problem}`, kind)
+    return void this.warn(agent, problem)
   }
 
   /** Stalls because durable has not wrapped a model or a tool, such as "tool refund". */

@@ -8,7 +8,7 @@ import { spec } from '../spec.js'
 import { classicTerminalClasses } from '../terminal-errors.js'
 import { checkChoice, checkKeys, checkShortName, validated } from '../validation.js'
 import { type AgentSteps, currentRun } from './agent.js'
-import { requireFramework } from './framework.js'
+import { observeTransforms, requireFramework } from './framework.js'
 import { providerSuffix, wrapDownload, wrapModel } from './model.js'
 import { registerObserver, withObserver } from './observer.js'
 import { needsStep, wrapTool } from './tools.js'
@@ -45,20 +45,29 @@ export interface DurableOptions<Tools extends ai.ToolSet = ai.ToolSet> {
   tools?: { [Name in keyof Tools]?: StepOptions }
   /**
    * Sets the call option `onError` for the agent's model calls, tool steps and downloads. Without it, a forward-only
-   * function waits after any error of the provider, including a status such as 401.
+   * function waits after any error of the provider, including a status such as 400 or 401. With it, a 4xx status other
+   * than 408, 409 and 429 throws `StepFailed` at once. A tool's `StepFailed` ends the run, and never reaches the model.
    */
   onError?: 'raise'
   /** Also stores the instructions and the user's new messages, for the console. The default is false. */
   recordPrompts?: boolean
   /**
-   * Selects the chunks that a streaming run emits to the execution's stream. The default, `'text'`, includes reasoning.
-   * `'text-and-tools'` adds tool calls with their results. A sub-agent emits nothing.
+   * Selects the chunks that a streaming run emits to the execution's stream. A forward-only function needs one of the
+   * first three values. A run inside a tool or the `prepareStep` of another run emits nothing, and needs no value.
+   *
+   * - `'off'` emits nothing. `'none'` is an alias.
+   * - `'checked'` emits only the final answer, after its transforms, when the run has succeeded. Structured output is
+   *   emitted as the JSON of its validated value. A run that ends with a tool call emits nothing.
+   * - `'live'` emits the model's raw text and reasoning as they arrive. **Transforms do not apply to them.**
+   * - `'text'` is the default in a classic function. It is like `'live'`, unless Pawl detects a transform.
+   * - `'text-and-tools'` adds tool calls with their results, in a classic function.
    */
-  publish?: 'text' | 'text-and-tools' | 'none'
+  publish?: 'off' | 'checked' | 'live' | 'text' | 'text-and-tools' | 'none'
 }
 
 export const settingNames = ['model', 'tools', 'experimental_download', 'telemetry', 'onLanguageModelCallStart']
-const agents = new Map<string, AgentSteps>()
+/** The declared agents, by name. */
+export const agents = new Map<string, AgentSteps>()
 
 /**
  * Makes the model calls and tool calls of an agent durable. Outside a function, the agent works as before.
@@ -66,7 +75,7 @@ const agents = new Map<string, AgentSteps>()
  * The first call with a name declares the steps, and must precede the start of the worker. A later call, which may be
  * in a function, wraps another model or tools that were found at run time. New tools then share the step `NAME.tool`.
  *
- * The adapter was tested with `ai` 7.1.1 and 7.1.5, and warns at import if your version lacks a required feature.
+ * The adapter was tested with `ai` 7.1.1 and 7.1.5, and warns if your version lacks a required feature.
  *
  * Pass `telemetry`, `experimental_download` and `onLanguageModelCallStart` to `durable`, and put all other settings
  * after the spread. Pawl records the end of a run through telemetry, so replacing it logs a warning or stalls a strict
@@ -74,25 +83,30 @@ const agents = new Map<string, AgentSteps>()
  * }).model`. The model's provider name gets the suffix `.durable`.
  *
  * A tool's result keeps JSON data, dates, URLs, byte arrays and bigints. Other values become their JSON form, but
- * `toModelOutput` gets the original. A result without a JSON form fails with `UnsupportedResult`. A tool's error keeps
- * its `name`, `message`, `code` and `statusCode`, but not its class. A failed model call throws `StepFailed`, with the
- * HTTP status in `data.statusCode`.
+ * `toModelOutput` gets the original. A result without a JSON form fails with `UnsupportedResult`.
  *
- * In a forward-only function, those failures wait for a fix instead; see the option `onError`. An uncaught error of the
- * AI SDK, such as `NoObjectGeneratedError`, stalls that function unless you pass its class to `terminalErrors`.
+ * In a classic function, the model receives a tool's error, which keeps its `name`, `message`, `code` and `statusCode`,
+ * but not its class. A failed model call throws `StepFailed`, with the HTTP status in `data.statusCode`.
+ *
+ * In a forward-only function, those failures wait for a fix instead; see {@link raises} and the option `onError`.
+ * Failures that the provider has probably billed, such as a broken stream or a timeout, park the call after five
+ * retries, unless you set `retries`, `totalTimeout` or `onError`. An uncaught error of the AI SDK, such as
+ * `NoObjectGeneratedError`, stalls that function unless you pass its class to `terminalErrors`.
  *
  * Results have no response headers or raw bodies, and structured output in `result.text` is reformatted. The durations
  * in `performance` change in each replay, so do not pass them to a step.
  *
- * With a stream transform, or a middleware around the durable model, clients get each response at once. This includes
- * `smoothStream`, so smooth the text in the client instead. A transform does not filter the recorded response. A stream
- * from `createOpenAICompatible` requests its token usage, unless you set `includeUsage: false`. Approval requests are
- * never published. Clients can read a Python agent with `toUIMessageStream` too, but without `oneAnswer` and
- * `metadata.cursor`.
+ * With `publish: 'text'` and a transform, or a middleware around the durable model, clients get each response at once.
+ * This includes `smoothStream`, so smooth the text in the client instead. A transform does not filter the recorded
+ * response. A stream from `createOpenAICompatible` requests its token usage, unless you set `includeUsage: false`.
+ * Approval requests are never published. Clients can read a Python agent with `toUIMessageStream` too, but without
+ * `oneAnswer` and `metadata.cursor`.
  *
  * These features are not supported: `timeout`, your own `abortSignal`, raw chunks, `experimental_steering`,
  * `experimental_toolApprovalSecret`, tool callers, and models or tools that were not passed to `durable`. If the
- * agent's other settings use one, the function stalls, and the reason names the setting.
+ * agent's other settings use one, the function stalls, and the reason names the setting. A forward-only function also
+ * refuses tools that yield preliminary results, `smoothStream` without `delayInMs: null`, and generated defaults in a
+ * streamed `Output.array`.
  *
  * @param name - The prefix of the step names: 1 to 64 letters, digits, underscores and hyphens.
  * @throws `TypeError` for an invalid option or an unsupported feature.
@@ -186,7 +200,7 @@ function internalSettings() {
     generateId: idGenerator('aitxt'),
     // Only streamText reads this setting. Its value stays undefined.
     get retention() {
-      return currentRun() && Transforms.begin()
+      return currentRun()?.activation.forwardOnly === false ? observeTransforms() : undefined
     },
     generateCallId() {
       const id = nextCallId()
@@ -211,7 +225,7 @@ function declare(name: string, tools: [string, ai.Tool][], options: DurableOptio
   if (currentRun())
     throw new TypeError(`call durable('${name}', …) once outside the function, before the worker starts`)
   checkKeys(options, ['model', 'tools', 'recordPrompts', 'publish', 'onError'])
-  checkChoice('publish', options.publish, ['text', 'text-and-tools', 'none'])
+  checkChoice('publish', options.publish, ['off', 'checked', 'live', 'text', 'text-and-tools', 'none'])
   const names = tools.filter(([, tool]) => needsStep(tool)).map(([name]) => name)
   checkKeys(options.tools ?? {}, names)
   const raiseErrors = raisesErrors(name, options)
@@ -227,15 +241,18 @@ function declare(name: string, tools: [string, ai.Tool][], options: DurableOptio
     .set('AI_InvalidResponseDataError', "the provider's response is invalid")
   // Dynamic tools, such as those of an MCP server, can differ between workers, so they get no step by default.
   const own = tools.filter(([key, tool]) => needsStep(tool) && (tool.type !== 'dynamic' || options.tools?.[key]))
+  const ownLimits = new Set<string>()
   const declareStep = (stepName: string, stepOptions?: StepOptions) => {
     const step = inlineStep(stepName, stepOptions)
     step[spec].raiseErrors = raiseErrors
+    if (raiseErrors || (stepOptions?.retries ?? stepOptions?.totalTimeout) !== undefined) ownLimits.add(stepName)
     return step
   }
   return {
     name,
     recordPrompts: options.recordPrompts ?? false,
-    publish: options.publish ?? 'text',
+    publish: options.publish,
+    ownLimits,
     // A deployment may change the model or the prompt, also in a strict function.
     model: declareStep(`${name}.model`, { strict: false, ...options.model }),
     tools: new Map(own.map(([key]) => [key, declareStep(`${name}.tool.${key}`, options.tools?.[key])])),

@@ -1,6 +1,7 @@
-// Checks at import that the installed AI SDK has the exports and the hooks that the adapter uses.
+// Checks that the installed AI SDK has the exports and the hooks that the adapter uses.
 import { tracingChannel } from 'node:diagnostics_channel'
 import * as ai from 'ai'
+import { scope } from '../replay/branch.js'
 import { Transforms } from './transforms.js'
 
 const testedVersions = '7.1.1 and 7.1.5'
@@ -25,14 +26,27 @@ const supportedHooks = {
   'detectable transforms': false,
   'observable partial outputs': false,
 }
+let checksTransforms = false
 
 // The import only warns, because a client that uses toUIMessageStream needs none of these features.
 if (missingExports.length > 0) process.emitWarning(`pawl: ${describe(missingExports)}`)
-else void checkHooks()
+else void checkHooks(['_internal.generateCallId', 'telemetry hooks'])
 
 /** Throws if the AI SDK lacks an export that the adapter needs. */
 export function requireFramework(): void {
   if (missingExports.length > 0) throw new TypeError(describe(missingExports))
+}
+
+/**
+ * Starts to observe the transforms of a streamText call in a classic function. This patches ReadableStream, so the
+ * check of that patch also waits for the first such call. It starts before that call, and reaches its model first.
+ */
+export function observeTransforms(): undefined {
+  if (!checksTransforms) {
+    checksTransforms = true
+    void scope.run(undefined, () => checkHooks(['detectable transforms', 'observable partial outputs']))
+  }
+  return Transforms.begin()
 }
 
 /** Reports whether a streamText call in which no transform was detected really has none. */
@@ -49,17 +63,18 @@ function describe(missing: string[]): string {
   return `the package "ai" must have version 7.1 or later, and was tested in versions ${testedVersions}; the installed version lacks ${missing.join(', ')}`
 }
 
-async function checkHooks(): Promise<void> {
-  await probe().catch(() => {}) // A failed probe leaves the hooks unconfirmed.
-  const missing = Object.entries(supportedHooks).flatMap(([name, supported]) => (supported ? [] : name))
+async function checkHooks(hooks: (keyof typeof supportedHooks)[]): Promise<void> {
+  await probe(checksTransforms).catch(() => {}) // A failed probe leaves the hooks unconfirmed.
+  const missing = hooks.filter((name) => !supportedHooks[name])
+  if (missing.includes('_internal.generateCallId')) missing.splice(1, 0, 'detectable transforms') // They need that hook.
   if (missing.length > 0) process.emitWarning(`pawl: ${describe(missing)}`)
 }
 
-/** Runs streamText with an empty model. It uses only microtasks, so it ends before a worker receives a task. */
-async function probe(): Promise<void> {
+/** Runs streamText with an empty model. It uses only microtasks. */
+async function probe(withTransforms: boolean): Promise<void> {
   let transforms: Transforms | undefined
   const respond = async () => {
-    supportedHooks['detectable transforms'] = transforms?.count === 1
+    supportedHooks['detectable transforms'] ||= transforms?.count === 1
     throw new Error('the probe has no model')
   }
   const executeLanguageModelCall: ai.Telemetry['executeLanguageModelCall'] = ({ execute }) => {
@@ -77,7 +92,7 @@ async function probe(): Promise<void> {
     onError() {},
     _internal: {
       get retention() {
-        return Transforms.begin()
+        return withTransforms ? Transforms.begin() : undefined
       },
       generateCallId() {
         transforms = Transforms.end()

@@ -1,15 +1,17 @@
 // Runs the model calls and the downloads of an agent as inline steps.
 import * as ai from 'ai'
 import { attempt } from '../attempt.js'
-import { Failure, findCause, messageOf, RetryAfter } from '../errors.js'
+import { Failure, findCause, messageOf, RetryAfter, Terminal } from '../errors.js'
 import { digest } from '../payload.js'
 import { Call } from '../replay/branch.js'
 import type { CallRecord } from '../replay/journal.js'
 import { agentEndPrefix } from '../replay/records.js'
 import { checkNestedCall } from '../step-scope.js'
+import { spec } from '../spec.js'
 import { classicTerminal } from '../terminal-errors.js'
 import { type AgentRun, type AgentSteps, currentRun, type DownloadedFile } from './agent.js'
 import { type AgentCall, planStream } from './agent-call.js'
+import { limitModelAttempts, wasNotSent } from './billing.js'
 import { findChangedTool, loadPart, storePart } from './model-content.js'
 import {
   failedStream,
@@ -22,12 +24,14 @@ import {
 import { observeModel, requestingCall } from './observer.js'
 import { Publisher, type Withheld } from './publisher.js'
 import { RunEnd } from './run-end.js'
-import { originalTool } from './tools.js'
+import type { ParsedValues } from './parsed-values.js'
+import { originalTool, preliminaryResults } from './tools.js'
 import { checkAbortSignal, notSupported } from './unsupported.js'
 import { addUsage, streamWithUsage, type Usage } from './usage.js'
 import { marshal, unmarshal } from './values.js'
 
-type Send = (params: ModelParams) => PromiseLike<ModelResponse>
+/** Sends a request. A stream calls onAccepted when the provider has started its response. */
+type Send = (params: ModelParams, onAccepted: () => void) => PromiseLike<ModelResponse>
 
 /** The output of a model step. */
 interface ModelRecord {
@@ -38,11 +42,18 @@ interface ModelRecord {
   /** The digest of the output schema. */
   outputFormat?: string
   withheld?: Withheld
+  /** The hash of the previous request's instructions and tools, if this request had other ones. */
+  switchedFrom?: string
 }
 
 /** The delay for a 429 response without a valid Retry-After header, and the limit for any delay. */
 const defaultRetryMillis = 1000
 const maxRetryMillis = 86_400_000
+
+const lostSwitch =
+  'a recorded model call had switched to other instructions or tools, but this replay has not. A replay skips tool ' +
+  'steps, so a tool cannot select the next agent in a captured variable; keep that state in toolsContext, or wrap the ' +
+  'tool with inFunction. If a deployment has removed the switch, guard that change with pawl.since'
 
 /** Marks the provider name of a wrapped model. Callbacks get that name, but not the model itself. */
 export const providerSuffix = '.durable'
@@ -71,7 +82,12 @@ export function wrapModel(agent: AgentSteps, original: ai.LanguageModel): Model 
         if (!run) return doStream()
         const { activation } = run
         const plan = planStream(run, agent, requestingCall())
-        const send: Send = async (params) => mergeStream((await streamWithUsage(model, params)).stream, plan)
+        if (plan.refusal) return run.refuse(`agent ${agent.name}: ${plan.refusal}`)
+        const send: Send = async (params, onAccepted) => {
+          const { stream } = await streamWithUsage(model, params)
+          onAccepted()
+          return mergeStream(stream, plan)
+        }
         const idle = () =>
           new Promise<void>((resolve) => activation.enqueue(resolve, activation.path, activation.branches.current()))
         const response = callModel(run, agent, model, params, send, plan.withheld)
@@ -103,10 +119,12 @@ async function callModel(
   const input = { model: modelId, turn, prompt: agent.recordPrompts ? newMessages(params) : undefined }
   const step = agent.model.name
   const promptHashes = run.prompts.add(step, params)
-  const details = { promptHashes, runTurn: call && ++call.turns, outputFormat: outputFormatOf(params), withheld }
+  const { offer, switchedFrom } = run.prompts.addOffer(step, params)
+  const runTurn = call && ++call.turns
+  const details = { promptHashes, runTurn, outputFormat: outputFormatOf(params), withheld, switchedFrom }
   const delegated = run.unchargedUsage.get(agent)
   run.unchargedUsage.delete(agent)
-  const slot = agent.model(async () => ({ ...(await request(params, send, delegated)), ...details }), input)
+  const slot = agent.model(async () => ({ ...(await request(run, agent, params, send, delegated)), ...details }), input)
   if (slot instanceof Call) call?.end?.beforeTurn(slot.record)
   const stored = unmarshal<ModelRecord>(await slot)
   const { response } = stored
@@ -116,13 +134,19 @@ async function callModel(
       `the result of ${step} in turn ${turn} needs response.content, response.usage and response.finishReason`,
     )
   }
+  const lost = offer && offer === stored.switchedFrom ? run.refuseOrWarn(agent, lostSwitch, 'mismatch') : undefined
+  if (lost) return lost
   run.prompts.verify(step, promptHashes, stored.promptHashes)
   if (response.usage.inputTokens?.total === undefined && response.usage.outputTokens?.total === undefined) {
     run.warn(agent, "the model reports no usage, so a token budget misses its tokens; set the provider's includeUsage")
   }
   // A simulation may deviate from its records, and has no stream.
   if (call && slot instanceof Call && !run.activation.config.unverified) {
-    trackTurn(run, agent, call, params, slot.record, stored)
+    const values = trackTurn(run, agent, call, params, slot.record, stored)
+    if (run.activation.forwardOnly && call.streams && call.output?.name === 'array') {
+      const text = response.content.map(loadPart).find((part) => part.type === 'text')?.text
+      if (text) await values?.checkElements(call.output, text)
+    }
     call.publisher = stored.withheld && new Publisher(run.activation, agent, turn, stored.withheld, call.output)
     if (call.transforms) call.transforms.listener = call.publisher
   }
@@ -140,8 +164,8 @@ function trackTurn(
   params: ModelParams,
   record: CallRecord,
   { response, runTurn, outputFormat, promptHashes }: ModelRecord,
-): void {
-  if (run.activation.config.dropped.includes(agentEndPrefix + name)) return
+): ParsedValues | undefined {
+  if (run.activation.config.dropped.includes(agentEndPrefix + name)) return undefined
   const format = outputFormatOf(params)
   const turn = {
     record,
@@ -157,9 +181,10 @@ function trackTurn(
   }
   call.end ??= new RunEnd(run, name, turn)
   const values = call.end.addTurn(turn)
-  if (!call.transforms) return
+  if (!call.transforms) return values
   call.transforms.onEarlyStop = () => call.end?.fail(new ai.NoOutputGeneratedError())
   if (call.output?.name === 'array') call.transforms.onOutput = (chunk) => values.onArrayChunk(chunk)
+  return values
 }
 
 function outputFormatOf({ responseFormat }: ModelParams): string | undefined {
@@ -204,6 +229,11 @@ function refuseUnsupported(
   if (includeRawChunks) return run.refuse(`agent ${agent.name}: ${notSupported('include.rawChunks')}`)
   const unwrapped = tools.find((tool) => !originalTool(tool))
   if (unwrapped) return run.refuseUnwrapped(agent, `tool ${unwrapped.name}`)
+  const yielding = tools.find(
+    (tool) => Object(originalTool(tool)?.execute)[Symbol.toStringTag] === 'AsyncGeneratorFunction',
+  )
+  const refusal = yielding && run.refuseOrWarn(agent, preliminaryResults(yielding.name))
+  if (refusal) return refusal
   if (tools.length > 0 && !run.ids.inUse) {
     return run.refuse(
       `agent ${agent.name}: the AI SDK does not use the id generators of durable, so approval ids would change in each replay; ` +
@@ -226,8 +256,19 @@ function newMessages({ prompt }: ModelParams): { role: string; text: string }[] 
 }
 
 /** Runs one attempt. Its record omits the echoed request, the headers and the raw body. */
-async function request(params: ModelParams, send: Send, delegated: Usage | undefined): Promise<object> {
-  const result = await callProvider((abortSignal) => send({ ...params, abortSignal }))
+async function request(
+  run: AgentRun,
+  agent: AgentSteps,
+  params: ModelParams,
+  send: Send,
+  delegated: Usage | undefined,
+): Promise<object> {
+  let accepted = false
+  const body = () =>
+    callProvider(run, agent, (abortSignal) => send({ ...params, abortSignal }, () => (accepted = true)))
+  const isBilled = (error: unknown) => accepted || !(Object(error).data?.statusCode >= 400 || wasNotSent(error))
+  const limited = run.activation.forwardOnly && !agent.ownLimits.has(agent.model.name)
+  const result = await (limited ? limitModelAttempts(body, isBilled) : body())
   // The framework would generate a missing id or time again in each replay.
   const { id = ai.generateId(), timestamp = new Date(), modelId } = result.response ?? {}
   const usage = addUsage({ input: result.usage.inputTokens.total, output: result.usage.outputTokens.total }, delegated)
@@ -237,24 +278,31 @@ async function request(params: ModelParams, send: Send, delegated: Usage | undef
 }
 
 /** Makes a request that a cancellation aborts, and classifies its error for Pawl's retries. */
-async function callProvider<T>(send: (signal: AbortSignal) => PromiseLike<T>): Promise<T> {
+async function callProvider<T>(
+  run: AgentRun,
+  agent: AgentSteps,
+  send: (signal: AbortSignal) => PromiseLike<T>,
+): Promise<T> {
   const { signal, cancelSignal } = attempt()
   cancelSignal.throwIfAborted()
   try {
     return await send(AbortSignal.any([signal, cancelSignal]))
   } catch (error) {
-    throw findCause(error, Failure) ? error : classify(error)
+    throw findCause(error, Failure)
+      ? error
+      : classify(error, run.activation.forwardOnly && Boolean(agent.model[spec].raiseErrors))
   }
 }
 
-function classify(error: unknown): unknown {
+function classify(error: unknown, raises: boolean): unknown {
   const { name: type = 'ProviderError', message, code, statusCode = code, responseHeaders, cause } = Object(error)
   if (!Number.isInteger(statusCode) || statusCode < 400) return error
   const text = `HTTP ${statusCode}: ${messageOf(message ?? error)}`
   const details = { type: String(type), data: { statusCode } }
   if (statusCode === 429) return new RetryAfter(retryMillis(responseHeaders ?? cause?.responseHeaders), text, details)
   if (statusCode >= 500 || statusCode === 408 || statusCode === 409) return new Failure(text, details)
-  return classicTerminal('retry', text, details) // The cause may be an expired API key or a wrong setting.
+  // Some providers report an expired API key or an empty balance with the status 400.
+  return raises ? new Terminal(text, details) : classicTerminal('retry', text, details)
 }
 
 function retryMillis(headers: Record<string, string> = {}): number {
@@ -281,7 +329,7 @@ export function wrapDownload(
             marshal({ file: (await download([{ url, isUrlSupportedByModel, abortSignal }]))[0] })
           run.activation.cancellation.throwIfRequested()
           // The query is not stored, because it may contain a signature.
-          const stored = await agent.io(() => callProvider(send), { download: url.origin + url.pathname })
+          const stored = await agent.io(() => callProvider(run, agent, send), { download: url.origin + url.pathname })
           run.downloads.set(key, unmarshal<{ file: DownloadedFile }>(stored).file)
         }
         files.push(run.downloads.get(key) ?? null)

@@ -2,13 +2,16 @@
 import { AsyncLocalStorage, executionAsyncId } from 'node:async_hooks'
 import * as ai from 'ai'
 import { replaying } from '../calls.js'
+import { scope } from '../replay/branch.js'
 import { currentRun, existingRun } from './agent.js'
 import type { AgentCall } from './agent-call.js'
 import { hasTracer } from './framework.js'
-import { type OutputSpec, parseEagerly } from './output.js'
+import { isIntercepted, type OutputSpec, parseEagerly } from './output.js'
 import { countSubAgentUsage } from './usage.js'
 
 const requesting = new AsyncLocalStorage<{ call: AgentCall | undefined }>()
+/** Holds the run whose loop and hooks are running. An unrelated branch can inherit it, so the scope must match too. */
+const enclosing = new AsyncLocalStorage<{ callId: string; scope: object | undefined }>()
 /** The microtask in which the id of a durable model was read last. */
 let modelReadIn: number | undefined
 
@@ -17,8 +20,16 @@ const callOf = (event: unknown) => existingRun()?.calls.get(Object(event).callId
 const observer: ai.Telemetry = {
   onStart(event) {
     if (event.operationId !== 'ai.generateText' && event.operationId !== 'ai.streamText') return
-    const call = currentRun()?.startCall(event.callId)
-    if (call) call.output = Object(event).output as OutputSpec | undefined
+    const run = currentRun()
+    if (!run) return
+    const call = run.startCall(event.callId)
+    call.output = Object(event).output as OutputSpec | undefined
+    call.streams = event.operationId === 'ai.streamText'
+    call.hidesOutput = event.recordInputs === false || event.recordOutputs === false
+    const outer = enclosing.getStore()
+    call.nested = outer !== undefined && outer.scope === scope.getStore() && run.calls.has(outer.callId)
+    // The framework calls this hook after its first await, so the run's caller does not inherit the value.
+    enclosing.enterWith({ callId: event.callId, scope: scope.getStore() })
   },
   onLanguageModelCallStart(event) {
     const call = callOf(event)
@@ -34,14 +45,30 @@ const observer: ai.Telemetry = {
   onObjectStepEnd: ({ usage }) => countSubAgentUsage(usage),
   onToolExecutionStart: (event) => callOf(event)?.end?.beforeTool(),
   onStepEnd: async (step) => void (await callOf(step)?.publisher?.onStepEnd(step)),
+  // If a transform stops the stream in the first turn, this is the only report of the run's end.
+  onStepError(event) {
+    const run = existingRun()
+    const stopped = event.stepNumber === 0 && ai.NoOutputGeneratedError.isInstance(event.error)
+    if (!stopped || !run?.activation.forwardOnly) return
+    callOf(event)?.end?.fail(event.error)
+    run.calls.delete(event.callId)
+  },
   async onEnd(event) {
     const call = callOf(event)
     existingRun()?.calls.delete(event.callId)
     if (!('finalStep' in event)) return
     call?.end?.finish(call.output, event.finalStep.usage, event.recordOutputs === false ? undefined : event.text)
+    if (!call?.end) return
+    const { output, transforms, streams, publisher } = call
+    const { finalStep, finishReason, recordOutputs } = event
+    let parsed: Promise<unknown> | undefined
+    const parse = () => (parsed ??= output ? parseEagerly(output, finalStep) : Promise.resolve())
     // streamText parses its output on first use, which may be after a deployment.
-    const hasAnswer = event.finishReason === 'stop' && event.recordOutputs !== false
-    if (call?.end && call.transforms && call.output && hasAnswer) await parseEagerly(call.output, event.finalStep)
+    const parsesLate = existingRun()?.activation.forwardOnly ? streams : transforms
+    if (parsesLate && output && finishReason === 'stop' && recordOutputs !== false) {
+      if (isIntercepted(output, finalStep.usage)) await parse().catch(() => {}) // The reader receives the error.
+    }
+    if (publisher) await publisher.onEnd(finalStep, parse).catch(() => {})
   },
   onError(event) {
     const { callId, error, recordInputs, recordOutputs } = Object(event)

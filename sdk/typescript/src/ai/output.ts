@@ -30,18 +30,22 @@ export function interceptOutput(spec: OutputSpec, usage: object, interceptor: In
   return wrapped.has(spec)
 }
 
-/** Runs the interceptor of a finished run now. The framework receives the same result when it parses the output. */
-export async function parseEagerly(
+/** Parses the output of a finished run now. The framework receives the same result when it parses the output. */
+export function parseEagerly(
   spec: OutputSpec,
   { text, response, usage, finishReason }: ai.StepResult<ai.ToolSet>,
-): Promise<void> {
+): Promise<unknown> {
   const intercept = interceptors.get(usage)
-  if (!intercept || !wrapped.has(spec)) return
   const key = { ...usage } // With the same key, an output that delegates to another one would await its own result.
-  interceptors.set(key, intercept)
+  if (intercept) interceptors.set(key, intercept)
   const result = spec.parseCompleteOutput({ text }, { response, usage: key, finishReason })
   interceptors.set(usage, () => result)
-  await result.catch(() => {}) // The reader of the output receives the error.
+  return result
+}
+
+/** Reports whether interceptOutput has succeeded for a run. */
+export function isIntercepted(spec: OutputSpec, usage: object): boolean {
+  return wrapped.has(spec) && interceptors.has(usage)
 }
 
 /** Returns the stored form of an output, or an empty object if it is circular or too large. */

@@ -5,7 +5,7 @@ import { stringify } from '../json.js'
 import { hasMask } from '../masks.js'
 import type { AgentRun } from './agent.js'
 import type { EndRecord, EndValue } from './end-records.js'
-import { incompatible, restoreOutput, storeOutput } from './output.js'
+import { incompatible, type OutputSpec, restoreOutput, storeOutput } from './output.js'
 import type { RunEnd, Turn } from './run-end.js'
 import type { OutputChunk } from './transforms.js'
 import { isPlainObject, unmarshal } from './values.js'
@@ -73,6 +73,28 @@ export class ParsedValues {
       for (const value of added) this.elements.push(value)
     }
     chunk.partialOutput = this.elements.slice(0, partialOutput.length)
+  }
+
+  /**
+   * Records the elements of a streamed array in a forward-only function, and stalls if a replay parses other ones.
+   * The framework has no public hook that could replace the values in elementStream.
+   */
+  async checkElements(output: OutputSpec, text: string): Promise<void> {
+    const parse = async () => {
+      const partial: unknown = (await output.parsePartialOutput({ text }))?.partial ?? []
+      return unmarshal<{ output?: unknown }>(storeOutput(partial)).output
+    }
+    const elements = await parse()
+    if (!isDeepStrictEqual(elements, await parse())) {
+      return this.run.refuse(
+        'the schema of a streamed Output.array generates a value, such as an id, which would differ in each replay; ' +
+          'use generateText, or add the value in the function',
+      )
+    }
+    const record = this.records.findLast(({ value }) => value.element === 0)
+    if (record && keepsValues(elements, loadValue(record))) return
+    if (record && this.run.ends.isFinal(record)) return this.stall(selectionChanged)
+    this.write({ element: 0 }, elements)
   }
 
   /** Replaces the elements that have a record. start is the index of the first element in the whole output. */

@@ -15,6 +15,8 @@ export class PromptHashes {
   private readonly requested = new Set<string>()
   /** The hashes of recorded responses that a call with another prompt has received. */
   private readonly reassigned = new Set<string>()
+  /** The result of addOffer for the latest call of each model step. */
+  private readonly offers = new Map<string, string>()
 
   constructor(private readonly activation: Activation) {}
 
@@ -34,6 +36,20 @@ export class PromptHashes {
     for (const hash of hashes) this.requested.add(hash)
     if (hashes.some((hash) => this.reassigned.has(hash))) this.stall(step)
     return hashes
+  }
+
+  /**
+   * Returns the hash of a request's instructions and tool names. If they differ from those of the step's previous
+   * request, switchedFrom is the previous hash.
+   */
+  addOffer(step: string, { prompt, tools = [] }: ModelParams): { offer?: string; switchedFrom?: string } {
+    const { valueSeed } = this.activation
+    if (!valueSeed) return {}
+    const text = JSON.stringify([prompt.filter(({ role }) => role === 'system'), tools.map(({ name }) => name).sort()])
+    const offer = createHmac('sha256', valueSeed).update(text).digest('hex').slice(0, 16)
+    const previous = this.offers.get(step)
+    this.offers.set(step, offer)
+    return { offer, switchedFrom: previous === offer ? undefined : previous }
   }
 
   /** Compares the hashes of a call with those of the response that it has received. */

@@ -12,12 +12,12 @@ import type { OutputSpec } from './output.js'
 import type { AgentStreamPart, TransformListener } from './transforms.js'
 
 /** Lists the parts of a response that its model step has not emitted. It is stored, so a deployment repeats no chunk. */
-export type Withheld = ('text' | 'tools')[]
+export type Withheld = ('text' | 'tools' | 'output')[]
 
 /** Ends the reference name of a call that emits text. Older clients show only chunks whose name ends with ".model". */
 const textTag = 'text.model'
 
-/** Emits the transformed text and the tool calls of one model response, in calls of the step NAME.io. */
+/** Emits the transformed text, the tool calls or the final output of one model response, in calls of the step NAME.io. */
 export class Publisher implements TransformListener {
   private text: ModelChunk[] = []
   /** The finish reason that was emitted last. */
@@ -76,10 +76,22 @@ export class Publisher implements TransformListener {
     })
   }
 
+  /** Emits the output of a run that has ended with this response, unless it has no answer. It throws if parse does. */
+  async onEnd({ text, toolCalls, finishReason }: StepResult<ToolSet>, parse: () => Promise<unknown>): Promise<unknown> {
+    const answered = toolCalls.every((call) => call.providerExecuted) && !/^(error|content-filter)$/.test(finishReason)
+    if (!answered || !this.withheld.includes('output')) return undefined
+    const output = this.output && this.output.name !== 'text' ? await parse() : text
+    return this.emitText(deltaChunks('text', typeof output === 'string' ? output : jsonOf(output)), finishReason)
+  }
+
   private publishText(reason: string): Promise<unknown> {
     const text = this.text.splice(0)
     if (!this.withheld.includes('text') || (text.length === 0 && reason === this.reason)) return this.pending
     this.reason = reason
+    return this.emitText(text, reason)
+  }
+
+  private emitText(text: ModelChunk[], reason: string): Promise<unknown> {
     const chunks: ModelChunk[] = [{ type: 'start' }, ...text, { type: 'finish', reason }]
     return this.publish(async () => {
       for (const chunk of chunks) await emit(chunk)
@@ -93,6 +105,10 @@ export class Publisher implements TransformListener {
     const call = () => this.activation.wait([invoke(step, CallKind.STEP, input, body) as Slot], true)
     return (this.pending = this.pending.then(call))
   }
+}
+
+function jsonOf(output: unknown): string {
+  return JSON.stringify(output ?? null, (_, value) => (typeof value === 'bigint' ? String(value) : value))
 }
 
 /** After stopStream, the framework discards the trailing text that has not changed the partial output. */

@@ -26,6 +26,13 @@ export class ErrorForModel extends Error {
   }
 }
 
+/** Carries an error of a forward-only function's tool to the framework, which receives the original. */
+export class RaisedForModel extends ErrorForModel {
+  constructor(readonly original: Error) {
+    super({ modelError: '' })
+  }
+}
+
 /** Returns the stored form of a thrown value. Most fields of an Error are omitted, because they may contain credentials. */
 export function storeError(error: unknown): StoredError {
   if (!(error instanceof Error)) return { modelError: toData(error).data ?? 'unknown error' }

@@ -2,21 +2,23 @@
 import type { Tool, ToolExecutionOptions } from 'ai'
 import { attempt } from '../attempt.js'
 import { invoke, OutsideFunction } from '../calls.js'
-import { Failure, findCause, messageOf, Snooze, Terminal } from '../errors.js'
+import { Failure, findCause, messageOf, Snooze, StepFailed, Terminal } from '../errors.js'
 import { CallKind, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
 import type { InlineStep } from '../inline-step.js'
 import { stringify } from '../json.js'
 import { hasMask } from '../masks.js'
-import { digest, encode } from '../payload.js'
+import { decode, digest, encode } from '../payload.js'
 import { Call } from '../replay/branch.js'
 import { type Spec, spec } from '../spec.js'
 import { checkNestedCall, requireStep } from '../step-scope.js'
-import { classicTerminal } from '../terminal-errors.js'
+import { classicTerminal, isBug } from '../terminal-errors.js'
 import { type AgentRun, type AgentSteps, currentRun } from './agent.js'
+import { meterToolAttempt } from './billing.js'
 import { restoreJsonText, type StoredOutput, storeJsonText } from './json-text.js'
 import { withIdempotencyKey } from './mcp.js'
 import { type ContextChanges, ContextSnapshot } from './tool-context.js'
-import { ErrorForModel, type StoredError, storeError, toData } from './tool-results.js'
+import { type RaisedError, restoreRaised, selectError, storeRaised, terminalOfCall } from './tool-errors.js'
+import { ErrorForModel, RaisedForModel, type StoredError, storeError, toData } from './tool-results.js'
 import { checkAbortSignal } from './unsupported.js'
 import { addUsage, delegatedUsageOf, type Usage } from './usage.js'
 import { isPlainObject, marshal, unmarshal } from './values.js'
@@ -26,6 +28,7 @@ type Execute = (input: unknown, options: Options) => unknown
 type ModelOutput = Awaited<ReturnType<NonNullable<Tool['toModelOutput']>>>
 
 interface ToolCall {
+  run: AgentRun
   agent: AgentSteps
   name: string
   tool: Tool
@@ -35,12 +38,14 @@ interface ToolCall {
 }
 
 interface ToolRecord extends StoredError, StoredOutput {
+  /** Replaces modelError in a forward-only function. */
+  error?: RaisedError
   /** The result of toModelOutput. It is stored only if output has lost a class or a function. */
   modelOutput?: unknown
   /** The reason why the tool must run as function code. It is a result, because no worker serves the step after that fix. */
   needsFunction?: string
   context?: ContextChanges | undefined
-  /** The tokens of the plain agents that the tool has run. The agent's next model step is charged for them. */
+  /** The tokens of the plain agents that the tool has run. The agent's model step is charged for them. */
   delegatedUsage?: Usage
 }
 
@@ -61,7 +66,10 @@ class DelayedError {
 /**
  * Makes a tool run as function code instead of as a step. It can then sleep, wait for a signal, register a
  * compensation or run another durable agent. Every replay runs it again, so its I/O belongs in steps.
- * An error that it throws ends the agent's run. To report a problem to the model, return it as the result.
+ *
+ * In a classic function, an error that it throws ends the agent's run, so return a problem as the result. In a
+ * forward-only function, the model receives `Terminal`, also that of a step, and the errors that {@link raises} declares.
+ * A timeout, a cancellation or the failure of a call with `onError` ends the run. A bug stalls the function.
  *
  * @returns A marked copy of the tool.
  * @throws `TypeError` if the tool has no `execute` function.
@@ -76,6 +84,11 @@ export function needsStep(tool: Tool): boolean {
   return typeof tool.execute === 'function' && !(marker in tool) && !(spec in tool.execute)
 }
 
+/** Returns the message for a tool whose preliminary results would be lost. */
+export function preliminaryResults(name: string): string {
+  return `the tool ${name} yields preliminary results, but Pawl records only the last one; return one result, and report progress with pawl.emit`
+}
+
 /** Returns the tool for a definition in a model request, or undefined if wrapTool has not wrapped it. */
 export function originalTool(definition: { name: string; args?: object; providerOptions?: object }): Tool | undefined {
   return Reflect.get(definition.args ?? definition.providerOptions ?? {}, wrappedMarker)
@@ -85,7 +98,7 @@ export function originalTool(definition: { name: string; args?: object; provider
 export function wrapTool(agent: AgentSteps, name: string, tool: Tool): Tool {
   if (tool.execute && wrappedExecutes.has(tool.execute)) return tool
   const optionsKey = tool.type === 'provider' ? 'args' : 'providerOptions'
-  return {
+  const wrapped: Tool = {
     ...wrapExecute(agent, name, tool),
     [optionsKey]: { ...Object(tool)[optionsKey], [wrappedMarker]: tool },
     // streamText can generate the approval id before it calls onInputAvailable, and generateText has no deltas.
@@ -99,6 +112,32 @@ export function wrapTool(agent: AgentSteps, name: string, tool: Tool): Tool {
       return stalled ?? tool.onInputAvailable?.(event)
     },
   }
+  return needsStep(tool) ? checkContextEarly(agent, name, wrapped) : wrapped
+}
+
+/**
+ * Makes a forward-only function check a tool's context before each model call, so that a refusal precedes all effects.
+ * A description function is the only public hook that receives the context that early.
+ */
+function checkContextEarly(agent: AgentSteps, name: string, tool: Tool): Tool {
+  let { description } = Object(tool)
+  const describe = (options: { context: unknown }) => {
+    const [path] = new ContextSnapshot(options.context).unsupportedPaths
+    if (path) void currentRun()?.refuse(unrecordable(`${agent.name}.tool.${name}`, path))
+    return typeof description === 'function' ? description(options) : description
+  }
+  return Object.defineProperty(tool, 'description', {
+    get: () => (currentRun()?.activation.forwardOnly ? describe : description),
+    set: (value) => (description = value),
+    enumerable: true,
+    configurable: true,
+  })
+}
+
+function unrecordable(step: string, path: string): string {
+  const advice =
+    'keep state in plain objects and arrays, and wrap clients, functions and read-only values with untracked()'
+  return `${step}: Pawl cannot record changes to ${path}; ${advice}`
 }
 
 function wrapExecute(agent: AgentSteps, name: string, tool: Tool): Tool {
@@ -111,9 +150,8 @@ function wrapExecute(agent: AgentSteps, name: string, tool: Tool): Tool {
       checkNestedCall(`the durable agent ${agent.name}`)
       return original(input, options)
     }
-    const call = { agent, name, tool, execute: original, input, options }
-    const body = () =>
-      step ? callAsStep(run, step, call) : run.batchOf(options).spawn(() => callInFunction(run, agent, call))
+    const call = { run, agent, name, tool, execute: original, input, options }
+    const body = () => (step ? callAsStep(step, call) : run.batchOf(options).spawn(() => callInFunction(call)))
     return checkAbortSignal(run, agent, options.abortSignal) ?? callTool(run, body, options)
   }
   const toModelOutput: Tool['toModelOutput'] = (result) => {
@@ -140,7 +178,7 @@ async function callTool(run: AgentRun, call: () => unknown, options: Options): P
     if (!approved) run.unconverted.add(options.toolCallId)
     return output
   } catch (error) {
-    if (error instanceof ErrorForModel) throw error
+    if (error instanceof ErrorForModel) throw error instanceof RaisedForModel ? error.original : error
     if (!approved) return new DelayedError(error)
     run.failedApprovedTools.set(options.toolCallId, error)
     throw error
@@ -158,49 +196,81 @@ function followsApproval({ messages = [], toolCallId }: Options): boolean {
   return has('tool-approval-request') && !has('tool-result') // With a result, the provider has reused the id.
 }
 
-async function callAsStep(run: AgentRun, step: InlineStep<unknown>, call: ToolCall): Promise<unknown> {
-  const { output, needsFunction } = await callStep(run, step[spec], call)
+async function callAsStep(step: InlineStep<unknown>, call: ToolCall): Promise<unknown> {
+  const { output, needsFunction } = await callStep(step[spec], call)
   return needsFunction
-    ? run.refuse(`${step.name}: wrap this tool with inFunction: ${needsFunction}`, 'mismatch')
+    ? call.run.refuse(`${step.name}: wrap this tool with inFunction: ${needsFunction}`, 'mismatch')
     : output
 }
 
 /** Runs a tool as function code, unless an earlier deployment has already completed this call as a step. */
-async function callInFunction(run: AgentRun, { sharedTool }: AgentSteps, call: ToolCall): Promise<unknown> {
+async function callInFunction(call: ToolCall): Promise<unknown> {
+  const { run, agent } = call
+  const { sharedTool } = agent
   for (const name of [`${sharedTool.name}.${call.name}`, sharedTool.name]) {
     const record = run.activation.records.group(CallKind.STEP, name)?.withDigest(digest(encode(stepInput(call))))
     if (record?.outcome !== Outcome.COMPLETED) continue
-    const { output, needsFunction } = await callStep(run, { ...sharedTool[spec], name }, call)
+    const { output, needsFunction } = await callStep({ ...sharedTool[spec], name }, call)
     if (!needsFunction) return output
   }
-  return finalOutput(call.execute(call.input, call.options))
+  const onYield = () => run.refuseOrWarn(agent, preliminaryResults(call.name))
+  if (!run.activation.forwardOnly) return finalOutput(call.execute(call.input, call.options), onYield)
+  try {
+    return await finalOutput(call.execute(call.input, call.options), onYield)
+  } catch (error) {
+    return routeError(call, error, selectError(call.tool, error))
+  }
 }
 
-function callStep(run: AgentRun, step: Spec, call: ToolCall): Promise<ToolRecord> {
+/** Passes an error of a forward-only function's tool to the framework, stalls on a bug, or ends the run. */
+function routeError({ run: { activation } }: ToolCall, error: unknown, selected?: Error): Promise<never> {
+  const raised = selected ?? terminalOfCall(activation, error)
+  if (raised) throw new RaisedForModel(raised)
+  if (!isBug(error)) throw error
+  activation.stallOnBug(error)
+  return new Promise(() => {})
+}
+
+function callStep(step: Spec, call: ToolCall): Promise<ToolRecord> {
+  const { run, agent } = call
+  const { forwardOnly } = run.activation
   const batch = run.batchOf(call.options)
   const body = async (snapshot: ContextSnapshot) => {
     run.activation.cancellation.throwIfRequested()
     const [path] = snapshot.unsupportedPaths
-    if (path) {
-      return run.refuse(
-        `${step.name}: Pawl cannot record changes to ${path}; keep state in plain objects and arrays, ` +
-          'and wrap clients, functions and read-only values with untracked()',
-      )
-    }
+    if (path) return run.refuse(unrecordable(step.name, path))
     const slot = invoke(step, CallKind.STEP, stepInput(call), () =>
-      runTool(call, snapshot, Boolean(run.activation.config.strict)),
+      forwardOnly
+        ? meterToolAttempt(!agent.ownLimits.has(step.name), (usage) => runTool(call, snapshot, usage))
+        : runTool(call, snapshot, () => delegatedUsageOf(requireStep('a tool'))),
     )
     if (slot instanceof Call && slot.byPlace) slot.masked = hasMask(slot.call.input)
-    const record = unmarshal<ToolRecord>(await slot)
+    let stored
+    try {
+      stored = await slot
+    } catch (error) {
+      if (!forwardOnly || !(error instanceof StepFailed) || !(slot instanceof Call)) throw error
+      await chargeUsage(call, Object(decode(slot.record.output || '{}', {})).delegatedUsage)
+      return routeError(call, error)
+    }
+    const record = unmarshal<ToolRecord>(stored)
     restoreJsonText(record)
     if (isPlainObject(record.context)) snapshot.apply(record.context) // A recording may have masked it.
-    if (record.delegatedUsage)
-      run.unchargedUsage.set(call.agent, addUsage(run.unchargedUsage.get(call.agent), record.delegatedUsage))
+    if (record.delegatedUsage) {
+      if (forwardOnly) await chargeUsage(call, record.delegatedUsage)
+      else run.unchargedUsage.set(agent, addUsage(run.unchargedUsage.get(agent), record.delegatedUsage))
+    }
     if (record.modelError !== undefined) throw new ErrorForModel(record)
+    if (forwardOnly && isPlainObject(record.error)) {
+      const error = restoreRaised(call.tool, record.error)
+      if (error) throw new RaisedForModel(error)
+      const advice = 'pass a class with that name to raises'
+      return run.refuse(`${step.name} has recorded an error of the class ${record.error.class}; ${advice}`, 'mismatch')
+    }
     if (record.modelOutput)
       modelOutputs.set(modelOutputKey(call.input, record.output), record.modelOutput as ModelOutput)
     if ('output' in record || record.needsFunction) return record
-    const advice = run.activation.forwardOnly
+    const advice = forwardOnly
       ? 'cancel the execution'
       : `terminate the execution, and rerun it with --result '{"output": VALUE}'`
     return run.refuse(`the result of ${step.name} must be { output } or { modelError }; ${advice}`)
@@ -209,34 +279,47 @@ function callStep(run: AgentRun, step: Spec, call: ToolCall): Promise<ToolRecord
   return run.contextLock.run(call.options.context, (snapshot) => batch.run(() => body(snapshot)))
 }
 
+/** Reports the tokens of a tool in a call of the model step, because a budget applies to that step. */
+async function chargeUsage({ agent, options }: ToolCall, usage: Usage | undefined): Promise<void> {
+  const input = { operation: 'usage', call: options.toolCallId }
+  if (usage) await invoke({ ...agent.model[spec], refTag: 'usage' }, CallKind.STEP, input, () => ({ usage }))
+}
+
 function stepInput({ name, input, options }: ToolCall): object {
   return { ...marshal({ id: options.toolCallId, name, arguments: input }), types: undefined }
 }
 
-/** Runs one attempt. An ordinary error is a result, because the framework shows it to the model. */
-async function runTool(call: ToolCall, snapshot: ContextSnapshot, strict: boolean): Promise<object> {
-  const { name, tool, execute, input, options } = call
+/** Runs one attempt. An error that the framework may show to the model is a result. */
+async function runTool(call: ToolCall, snapshot: ContextSnapshot, usage: () => Usage | undefined): Promise<object> {
+  const { run, agent, name, tool, execute, input, options } = call
+  const { forwardOnly, config } = run.activation
   const { signal, cancelSignal, idempotencyKey } = attempt()
   cancelSignal.throwIfAborted()
   const context = snapshot.copy()
   const inputCopy = withIdempotencyKey(tool, new ContextSnapshot(input).copy().value, idempotencyKey)
-  let result: { output: unknown } | { error: unknown }
+  const onYield = () => {
+    if (forwardOnly) throw classicTerminal('park', preliminaryResults(name), { type: 'UnsupportedResult' })
+    return void run.warn(agent, preliminaryResults(name))
+  }
+  let result: { output: unknown } | { error: unknown } | { raised: Error }
   try {
-    const body = () => execute(inputCopy, { ...options, context: context.value, abortSignal: signal })
+    const body = async () =>
+      finalOutput(await execute(inputCopy, { ...options, context: context.value, abortSignal: signal }), onYield)
     result = { output: await withoutNestedCalls(body) }
   } catch (error) {
-    if (findCause(error, OutsideFunction)) return { needsFunction: messageOf(error) }
-    if (signal.aborted || cancelSignal.aborted || findCause(error, Failure) || findCause(error, Snooze)) throw error
-    result = { error }
+    if (findCause(error, OutsideFunction))
+      return { needsFunction: messageOf(error), delegatedUsage: forwardOnly ? usage() : undefined }
+    if (signal.aborted || cancelSignal.aborted || findCause(error, Snooze)) throw error
+    const raised = forwardOnly ? selectError(tool, error) : undefined
+    if (!raised && (forwardOnly || findCause(error, Failure))) throw error
+    result = raised ? { raised } : { error }
   }
   try {
-    const record: ToolRecord = 'error' in result ? storeError(result.error) : await storeOutput(call, result.output)
-    if (strict) storeJsonText(record) // Other functions may run on a 0.4 worker, which cannot restore the text.
-    const stored = marshal({
-      ...record,
-      context: context.changes(),
-      delegatedUsage: delegatedUsageOf(requireStep('a tool')),
-    })
+    let record: ToolRecord
+    if ('raised' in result) record = { error: storeRaised(tool, result.raised) }
+    else record = 'error' in result ? storeError(result.error) : await storeOutput(call, result.output)
+    if (config.strict) storeJsonText(record) // Other functions may run on a 0.4 worker, which cannot restore the text.
+    const stored = marshal({ ...record, context: context.changes(), delegatedUsage: usage() })
     stringify(stored) // If the worker found an encoding error later, it would run the tool again.
     return stored
   } catch (error) {
@@ -273,16 +356,17 @@ function withoutNestedCalls(body: () => unknown): Promise<unknown> {
   }
   return Promise.resolve()
     .then(body)
-    .then(finalOutput)
     .finally(() => {
       step.onNestedCall = undefined
       if (refusal) throw refusal
     })
 }
 
-/** Returns the result of a tool, or the last value of a tool that yields preliminary results. */
-async function finalOutput(result: unknown): Promise<unknown> {
+/** Returns the result of a tool, or the last value of a tool that yields preliminary results. onYield may refuse that. */
+async function finalOutput(result: unknown, onYield: () => Promise<never> | undefined): Promise<unknown> {
   if (!(Symbol.asyncIterator in Object(result))) return result
+  const refusal = onYield()
+  if (refusal) return refusal
   let last
   for await (const output of result as AsyncIterable<unknown>) last = output
   return last

@@ -1,5 +1,5 @@
-// Finds the transforms of a streamText call. The AI SDK passes experimental_transform to no callback, and durable cannot
-// supply that setting itself, because a spread would replace a transform that precedes it.
+// Finds the transforms of a streamText call in a classic function. The AI SDK passes experimental_transform to no
+// callback, and durable cannot supply that setting itself, because a spread would replace a transform that precedes it.
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { TextStreamPart, ToolSet } from 'ai'
 
@@ -28,7 +28,7 @@ let installed = false
  *
  * streamText builds its own pipeline synchronously, between reading `_internal.retention` and generating its call id.
  * One of those streams attaches the user's transforms in a later microtask, which inherits the async context.
- * framework.ts verifies this sequence at import.
+ * framework.ts verifies this sequence.
  */
 export class Transforms {
   count = 0

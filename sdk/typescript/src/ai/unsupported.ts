@@ -58,7 +58,8 @@ export function detectAsyncWork(): void {
         const otherCause = 'If your own code calls crypto.subtle.digest, move that call into a step'
         void run.refuse(`${notSupported('experimental_toolApprovalSecret')}. ${otherCause}`)
       } else if (/@ai-sdk[\\/]provider-utils/.test(String(new Error().stack))) {
-        if (!skipSmoothingDelay(resource)) void run.refuse(notSupported('the delay function of the AI SDK'))
+        if (run.activation.forwardOnly || !skipSmoothingDelay(resource))
+          void run.refuse(notSupported('the delay function of the AI SDK'))
       }
     },
   }).enable()

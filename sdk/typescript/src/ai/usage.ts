@@ -12,6 +12,7 @@ export interface Usage {
 }
 
 const delegated = new WeakMap<StepScope, Usage>()
+const listeners = new WeakMap<StepScope, () => void>()
 /** Holds whether the endpoint of a model accepts the request for usage, once that is known. */
 const acceptsUsage = new WeakMap<Model, boolean>()
 
@@ -25,7 +26,14 @@ export function addUsage(a: Usage = {}, b: Usage = {}): Usage {
 /** Counts a model call that the code of a step has made. */
 export function countSubAgentUsage({ inputTokens: input, outputTokens: output }: LanguageModelUsage): void {
   const step = scope.getStore()
-  if (step instanceof StepScope) delegated.set(step, addUsage(delegated.get(step), { input, output }))
+  if (!(step instanceof StepScope)) return
+  delegated.set(step, addUsage(delegated.get(step), { input, output }))
+  listeners.get(step)?.()
+}
+
+/** Calls a listener after each model call of a step's plain agents. */
+export function onDelegatedUsage(step: StepScope, listener: () => void): void {
+  listeners.set(step, listener)
 }
 
 /** Returns the tokens of the plain agents that a step has run. */

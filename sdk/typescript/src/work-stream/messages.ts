@@ -175,6 +175,7 @@ export type Verdict =
         retryAfterMillis?: bigint
         codeMismatch?: boolean
         unusableResult?: boolean
+        park?: boolean
       }
     }
   | { case: 'progress'; value: { callbackSeconds: number } }

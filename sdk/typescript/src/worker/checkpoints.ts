@@ -4,6 +4,22 @@ import type { Task } from '../work-stream/messages.js'
 
 /** The minimum time between background requests. Each request costs one commit. */
 const intervalMillis = 500
+/** The cluster's limit for a checkpoint. */
+export const maxCheckpointBytes = 64 << 10
+const payloadWithNotes = /^\{"\$pawl":(\{.*?\}),"checkpoint":(.*)\}$/s
+
+/** Adds an adapter's notes to a step's checkpoint. It omits them if the result would be too large. */
+export function joinNotes(payload: string, notes: object): string {
+  if (Object.keys(notes).length === 0) return payload
+  const joined = `{"$pawl":${JSON.stringify(notes)},"checkpoint":${payload || 'null'}}`
+  return Buffer.byteLength(joined) > maxCheckpointBytes ? payload : joined
+}
+
+/** Reverses joinNotes. */
+export function splitNotes(stored = ''): { payload: string; notes: object } {
+  const [, notes = '{}', payload = stored] = payloadWithNotes.exec(stored) ?? []
+  return { payload: payload === 'null' ? '' : payload, notes: JSON.parse(notes) }
+}
 
 /** Sends the newest checkpoint of one lease, one request at a time. */
 export class CheckpointSender {

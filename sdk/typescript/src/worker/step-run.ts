@@ -15,6 +15,7 @@ import {
 import { FunctionRules } from '../gen/function_pb.js'
 import { recoveryOf } from '../terminal-errors.js'
 import { handBack, type Task, type Verdict } from '../work-stream/messages.js'
+import { stringify } from '../json.js'
 import type { Logger } from '../log.js'
 import { decode, encode, PayloadTooLarge } from '../payload.js'
 import { type Closure, scope } from '../replay/branch.js'
@@ -24,7 +25,7 @@ import type { Spec } from '../spec.js'
 import { StepScope } from '../step-scope.js'
 import { withTrace } from '../tracing.js'
 import { CallbackUrls } from './callback-urls.js'
-import { CheckpointSender } from './checkpoints.js'
+import { CheckpointSender, joinNotes, splitNotes } from './checkpoints.js'
 import { ClosureSearch, MissingClosure } from './closure-search.js'
 import type { Dispatcher } from './dispatcher.js'
 import { Emitter } from './emitter.js'
@@ -104,7 +105,9 @@ export class StepRun extends StepScope {
     private closure?: Closure,
   ) {
     super()
-    this.lastCheckpoint = task.checkpoint ?? ''
+    const { payload, notes } = splitNotes(task.checkpoint)
+    this.lastCheckpoint = payload
+    this.notes = notes
   }
 
   get logger(): Logger {
@@ -161,13 +164,18 @@ export class StepRun extends StepScope {
 
   checkpoint(payload: string): void {
     if (this.closed) throw this.closed
-    this.checkpoints ??= new CheckpointSender(this.dispatcher.connection, this.task, (error) => {
-      if (error instanceof PawlError && /^(stale_lease|not_found)$/.test(error.code)) this.lose()
-      else this.warnOfLoss('checkpoint', error)
-    })
-    this.checkpoints.save(payload)
+    this.sendCheckpoint(payload && joinNotes(payload, this.notes))
     this.lastCheckpoint = payload || this.lastCheckpoint
     if (this.expired) this.attempt.signal.throwIfAborted()
+  }
+
+  override saveNotes(notes: object): void {
+    this.notes = notes
+    try {
+      if (!this.closed) this.sendCheckpoint(joinNotes(this.lastCheckpoint, notes))
+    } catch {
+      // The sender has already logged that the cluster refuses checkpoints.
+    }
   }
 
   async flush(): Promise<void> {
@@ -205,6 +213,14 @@ export class StepRun extends StepScope {
   expire(): void {
     this.expired = true
     this.abort('the invocation has reached its deadline')
+  }
+
+  private sendCheckpoint(stored: string): void {
+    this.checkpoints ??= new CheckpointSender(this.dispatcher.connection, this.task, (error) => {
+      if (error instanceof PawlError && /^(stale_lease|not_found)$/.test(error.code)) this.lose()
+      else this.warnOfLoss('checkpoint', error)
+    })
+    this.checkpoints.save(stored)
   }
 
   private abort(message: string): Error {
@@ -294,7 +310,7 @@ export class StepRun extends StepScope {
     const terminal = findCause(error, Terminal) !== undefined
     const retries = this.forwardOnly && recoveryOf(error) === 'retry'
     if (this.expired && !terminal) {
-      if (this.lastCheckpoint !== (this.task.checkpoint ?? '')) return handBack
+      if (this.lastCheckpoint !== splitNotes(this.task.checkpoint).payload) return handBack
       const problem = 'the step did not finish within its serverless invocation'
       error = new Failure(`${problem}; raise the timeout and stepBudget, or save checkpoints`, {
         type: 'InvocationTimeout',
@@ -307,10 +323,12 @@ export class StepRun extends StepScope {
       this.dispatcher.warn(`step ${type} failed in execution ${executionId}, attempt ${retry + 1}: ${details}`)
     const minified = minifiedTypeWarning(error)
     if (minified) this.dispatcher.warn(`step ${type}: ${minified}`)
+    const fields = this.failureFields ? `,${stringify(this.failureFields).slice(1, -1)}` : ''
     const value = {
       reason: this.mask(reasonOf(error)),
       terminal: terminal && !retries,
-      output: this.mask(describeError(error)),
+      output: this.mask(`${describeError(error).slice(0, -1)}${fields}}`),
+      park: this.parks,
     }
     return { case: 'fail', value: { ...value, retryAfterMillis: BigInt(retryAfter?.millis ?? 0) } }
   }

@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { toUIMessageStream } from '../../dist/esm/ai.js'
 import * as pawl from '../../dist/esm/index.js'
-import { collect, productionHooks } from '../support.js'
-import { serve } from './fixtures.js'
+import { collect, productionHooks, work } from '../support.js'
+import { kit, serve } from './fixtures.js'
 import { featuresOf, generateProgram } from './generated-agents.js'
 
 const firstSeed = Number(process.env.PAWL_SEED) || 1
@@ -29,6 +29,40 @@ for (let seed = firstSeed; seed < firstSeed + runs; seed++) {
       assert.deepEqual(program.effects, plain.effects)
       assert.deepEqual(program.requests, plain.requests)
       assert.deepEqual(result, expected)
+      assert.deepEqual((await pawl.replay(await execution.record())).differences, [])
+    })
+
+    test(`the forward-only agent of seed ${seed} behaves as without Pawl, across deployments (${variant})`, async (t) => {
+      const { mode, publish } = featuresOf(seed, 'main')
+      const plain = generateProgram(seed, undefined, true)
+      const expected: { results: { answered?: boolean; output?: object; text: string }[] } = JSON.parse(
+        await plain.run(),
+      )
+      const answers = expected.results.map(({ answered, output, text }) =>
+        answered ? (JSON.stringify(output) ?? text) : '',
+      )
+      const published = mode === 'stream' ? { off: [], checked: answers, live: plain.rawText }[publish] : []
+
+      const known = pawl.declared().length
+      const program = generateProgram(seed, `forward${seed}_${variant}`, true)
+      const workerHooks = hooks && { ...hooks, keepMillis: 0 } // Time cannot skip while a worker keeps a function.
+      const served = serve(t, program.run, workerHooks, pawl.durableFn)
+      const execution = await served.start()
+      for (let { worker } = served; program.deployment.version < plain.deployment.version;) {
+        await kit.advance('1h') // It skips the delays of retries.
+        await worker.stop()
+        program.deployment.version++
+        worker = work(t, { serve: pawl.declared().slice(known), hooks: workerHooks })
+        await execution.signal('deployed', null)
+      }
+      assert.deepEqual(JSON.parse(String(await execution.result())), expected)
+      assert.deepEqual(program.effects, plain.effects)
+      assert.deepEqual(program.requests, plain.requests)
+      const chunks = await collect(execution.stream<{ delta?: string }>())
+      assert.equal(chunks.map(({ data }) => data.delta ?? '').join(''), published.join(''))
+      const modelCalls = (await collect(execution.tasks())).filter(({ name }) => name.endsWith('.model'))
+      const tokens = modelCalls.reduce((sum, { output }) => sum + Object(output.usage).total, 0)
+      assert.equal(tokens, 10 * plain.requests.length)
       assert.deepEqual((await pawl.replay(await execution.record())).differences, [])
     })
   }

@@ -29,6 +29,15 @@ export function serve(
   return { fn, worker, start: () => kit.start(fn, undefined), run: () => kit.run(fn, undefined) }
 }
 
+/** Like serve, for a forward-only function. */
+export const serveForwardOnly = (t: TestContext, body: () => unknown, hooks?: pawl.WorkerOptions['hooks']) =>
+  serve(t, body, hooks, pawl.durableFn)
+
+/** Returns the text of all chunks of an execution's stream. */
+export async function rawText(run: pawl.Execution<unknown>): Promise<string> {
+  return (await collect(run.stream<{ delta?: string }>())).map(({ data }) => data.delta ?? '').join('')
+}
+
 type Mode = 'generate' | 'stream'
 let agents = 0
 

@@ -4,7 +4,8 @@ import { setImmediate } from 'node:timers/promises'
 import * as ai from 'ai'
 import { MockLanguageModelV4 } from 'ai/test'
 import { z } from 'zod'
-import { durable, inFunction } from '../../dist/esm/ai.js'
+import { durable, inFunction, raises } from '../../dist/esm/ai.js'
+import * as pawl from '../../dist/esm/index.js'
 
 type Params = Parameters<MockLanguageModelV4['doStream']>[0]
 type Part = ai.TextStreamPart<ai.ToolSet>
@@ -86,6 +87,7 @@ export function featuresOf(seed: number, role: string) {
     output: choose(`${role} output`, ['none', 'none', 'none', 'limited', 'converted']),
     maxTurns: choose(`${role} limit`, [1, 2, 5, 5]),
     stopTool: choose(`${role} stop`, ['none', 'none', 'take']),
+    publish: choose(`${role} publish`, ['checked', 'checked', 'live', 'off']),
     switchesModel: choose(`${role} switch`, [true, false]),
     approval: choose(`${role} approval`, ['not-applicable', 'not-applicable', 'approved', 'denied', 'user-approval']),
     transforms: choose(`${role} transforms`, [
@@ -100,11 +102,11 @@ export function featuresOf(seed: number, role: string) {
 }
 
 /** Returns a model whose response depends only on the seed and the request. */
-function generateModel(seed: number, modelId: string, requests: unknown[]): MockLanguageModelV4 {
+function generateModel(seed: number, modelId: string, requests: unknown[], rawText: string[]): MockLanguageModelV4 {
   const respond = (params: Params) => {
-    requests.push(JSON.parse(JSON.stringify({ modelId, ...params, abortSignal: undefined }, omitEmptyOptions)))
+    requests.push(JSON.parse(JSON.stringify({ modelId, ...params, abortSignal: undefined }, omitUnstableFields)))
     const turn = params.prompt.filter(({ role }) => role === 'assistant').length
-    const label = `${Object(params.prompt[0]?.content[0]).text}.${turn}`
+    const label = `${Object(params.prompt.find(({ role }) => role === 'user')?.content[0]).text}.${turn}`
     const choose = <const T>(subject: string, options: readonly T[]) => chooser(seed)(`${label} ${subject}`, options)
     const names = (params.tools ?? []).map(({ name }) => name)
     const calls = Array.from(
@@ -139,6 +141,7 @@ function generateModel(seed: number, modelId: string, requests: unknown[]): Mock
     },
     async doStream(params) {
       const { deltas, calls, end } = respond(params)
+      if (!JSON.stringify(params.prompt).includes('"text":"internal')) rawText.push(...deltas)
       const text = deltas.map((delta) => ({ type: 'text-delta', id: 't', delta }))
       const parts = [
         { type: 'text-start', id: 't' },
@@ -155,9 +158,20 @@ function generateModel(seed: number, modelId: string, requests: unknown[]): Mock
   })
 }
 
-/** The adapter marks a tool with a symbol in its provider options, which no provider sends. */
-function omitEmptyOptions(key: string, value: unknown): unknown {
-  return key === 'providerOptions' && Object.keys(value ?? {}).length === 0 ? undefined : value
+/**
+ * The adapter marks a tool with a symbol in its provider options, which no provider sends. The framework may cache the
+ * default in a tool's JSON schema.
+ */
+function omitUnstableFields(key: string, value: unknown): unknown {
+  return key === 'default' || (key === 'providerOptions' && Object.keys(value ?? {}).length === 0) ? undefined : value
+}
+
+class Declined extends Error {
+  override name = 'Declined'
+
+  constructor(readonly cents: number) {
+    super(`${cents} cents are too much`)
+  }
 }
 
 function toolOf(execute: (cents: number, state: State, id: string) => unknown) {
@@ -168,33 +182,73 @@ function toolOf(execute: (cents: number, state: State, id: string) => unknown) {
   })
 }
 
-/** Builds the program of a seed. It is durable if it has a name. */
-export function generateProgram(seed: number, name?: string) {
+/**
+ * Builds the program of a seed. It is durable if it has a name. A forward-only program has more tools, and it waits.
+ * Each wait ends with a deployment, which changes the instructions and a default. Without Pawl, the wait deploys.
+ */
+export function generateProgram(seed: number, name?: string, forwardOnly = false) {
   const requests: unknown[] = []
   const effects: string[] = []
-  const [model, otherModel] = [generateModel(seed, 'small', requests), generateModel(seed, 'large', requests)]
+  /** The deltas that the models have streamed to the main agent. */
+  const rawText: string[] = []
+  const deployment = { version: 0 }
+  const model = generateModel(seed, 'small', requests, rawText)
+  const otherModel = generateModel(seed, 'large', requests, rawText)
+  const wait = async () => (name ? pawl.waitFor('deployed') : deployment.version++)
   const effect = (execute: Parameters<typeof toolOf>[0]) =>
     toolOf((cents, state, id) => {
       effects.push(`${id} ${cents} ${JSON.stringify(state)}`)
       return execute(cents, state, id)
     })
-  const tools = {
+  const classicTools = {
     pay: effect((cents, { cart }) => ({ total: (cart.cents += cents), items: cart.items.push({ cents }) })),
     move: effect((_, { cart, queue }) => cart.items.push(...queue.splice(0, 1))),
     take: effect((cents, { queue }) => Object.assign(queue.pop() ?? {}, { cents })),
     fail: effect((cents, { cart }) => Promise.reject(new RangeError(`declined at ${(cart.cents -= cents)}`))),
   }
+  const forwardOnlyTools = {
+    fail: raises(classicTools.fail, RangeError),
+    decline: raises(
+      effect((cents) => Promise.reject(new Declined(cents))),
+      Declined,
+    ),
+    refuse: effect((cents, { cart }) => Promise.reject(new pawl.Terminal(`refused at ${(cart.cents += cents)}`))),
+    flaky: effect((cents, { cart }) => (cart.cents += cents)),
+    approve: inFunction(
+      raises(
+        ai.tool({
+          inputSchema: z.object({ cents: z.number(), terms: z.string().default(() => `v${deployment.version}`) }),
+          async execute(input) {
+            await wait()
+            if (input.cents > 500) throw new Declined(input.cents)
+            return input
+          },
+        }),
+        Declined,
+      ),
+    ),
+  }
+  // Only Pawl sees this timeout. The retry must hide it from the model, and discard its change to the context.
+  const { execute } = forwardOnlyTools.flaky
+  forwardOnlyTools.flaky.execute = (input, options) => {
+    if (name && pawl.attempt().number === 1) throw new Error(`timeout at ${(options.context.state.cart.cents = -1)}`)
+    return execute?.(input, options)
+  }
+  const tools = { ...classicTools, ...(forwardOnly && forwardOnlyTools) }
 
   function agentOf(role: string, tools: ai.ToolSet) {
     const features = featuresOf(seed, role)
     const wrap = (settings: { model: ai.LanguageModel; tools?: ai.ToolSet }) =>
       name ? durable(`${name}_${role}`, settings) : settings
+    const options = forwardOnly && role === 'main' ? { publish: features.publish } : undefined
     const shared = {
-      ...wrap({ model, tools }),
+      ...(name ? durable(`${name}_${role}`, { model, tools }, options) : { model, tools }),
       output: outputs[features.output](),
       stopWhen: [ai.isStepCount(features.maxTurns), ai.hasToolCall(features.stopTool)],
-      prepareStep: ({ stepNumber }: { stepNumber: number }) =>
-        features.switchesModel && stepNumber > 0 ? { model: wrap({ model: otherModel }).model } : {},
+      prepareStep: ({ stepNumber }: { stepNumber: number }) => ({
+        ...(features.switchesModel && stepNumber > 0 && { model: wrap({ model: otherModel }).model }),
+        ...(forwardOnly && { instructions: `Follow the rules of version ${deployment.version}.` }),
+      }),
       toolApproval: { move: features.approval },
       toolCallConcurrency: 1, // The order of concurrent tools is undefined, also without Pawl.
     }
@@ -210,7 +264,13 @@ export function generateProgram(seed: number, name?: string) {
           : ai[`${features.mode}Text`]({ ...call, ...settings }))
         if ('textStream' in result) for await (const delta of result.textStream) streamed += delta
         const output: unknown = shared.output && (await result.output)
-        return { streamed, output, text: await result.text, usage: await result.usage, end: await result.stoppedBy }
+        const steps = await result.steps
+        const errors = steps.flatMap(({ content }) => content.filter((part) => part.type === 'tool-error'))
+        return {
+          ...{ streamed, output, text: await result.text, usage: await result.usage, end: await result.stoppedBy },
+          answered: steps.at(-1)?.toolCalls.length === 0,
+          errors: forwardOnly ? errors.map(Object).map(({ error }) => [error.constructor.name, error.cents]) : [],
+        }
       } catch (error) {
         if (!ai.AISDKError.isInstance(error)) throw error
         return { streamed, error: error.name }
@@ -227,8 +287,11 @@ export function generateProgram(seed: number, name?: string) {
     const cart = { cents: 0, items: [] }
     const state = { cart, queue: [...items] }
     const results = []
-    for (const prompt of chooser(seed)('prompts', [['a'], ['a'], ['a', 'b']])) results.push(await main(prompt, state))
+    for (const prompt of chooser(seed)('prompts', [['a'], ['a'], ['a', 'b']])) {
+      results.push(await main(prompt, state))
+      if (forwardOnly) await wait()
+    }
     return JSON.stringify({ results, objects: { items, cart, state } })
   }
-  return { run, requests, effects }
+  return { run, requests, effects, rawText, deployment }
 }

@@ -5,16 +5,12 @@ import * as ai from 'ai'
 import { durable, inFunction, stepsOf, toUIMessageStream } from '../../dist/esm/ai.js'
 import * as pawl from '../../dist/esm/index.js'
 import { collect, productionHooks, work } from '../support.js'
-import { attemptsOf, kit, order, prompt, serve, toolOf } from './fixtures.js'
+import { attemptsOf, kit, order, prompt, rawText, serve, toolOf } from './fixtures.js'
 import { transforms } from './generated-agents.js'
 import { scriptedModel } from './model-server.js'
 
 const secret = { text: 'account 1234' }
 const redacted = { prompt, experimental_transform: transforms.redact }
-
-async function rawText(run: pawl.Execution<unknown>): Promise<string> {
-  return (await collect(run.stream<{ delta?: string }>())).map(({ data }) => data.delta ?? '').join('')
-}
 
 async function answerOf(run: pawl.Execution<unknown>, oneAnswer = true) {
   const stream = toUIMessageStream(run, 0, { oneAnswer })
