@@ -9,7 +9,7 @@ LLAMA ?= $(CURDIR)/bin/llama
 TEST_MODEL ?= $(CURDIR)/bin/SmolLM2-135M-Instruct.gguf
 
 .PHONY: agents agents-packages agents-lint agents-test support-chat test-model test-model-packages
-agents: agents-lint program ## the adapters for Pydantic AI and OpenAI Agents on a scripted model; needs Python 3.11 with venv
+agents: agents-lint program ## the adapters for Pydantic AI, OpenAI Agents and LangChain on a scripted model; needs Python 3.11 with venv
 	$(MAKE) --no-print-directory agents-test
 
 # The tests name only loopback addresses, so they also run on a system without network namespaces.
@@ -17,11 +17,13 @@ AGENTS_PYTEST = $(AGENTS_ENV) $(if $(shell $(LOOPBACK_ONLY) echo available 2>/de
 
 # These files run in further processes. The storage tests are slow, and a sandbox serves at most 256 declarations.
 AGENTS_SECOND = $(patsubst %,$(AGENTS)/test_%.py,storage recorded_values tool_values mcp_server differential_openai differential_pydantic)
-AGENTS_THIRD = $(patsubst %,$(AGENTS)/test_%.py,forward_only openai_runs pydantic_runs)
+AGENTS_THIRD = $(patsubst %,$(AGENTS)/test_%.py,forward_only openai_runs pydantic_runs ordinary_patterns langchain)
+AGENTS_FOURTH = $(patsubst %,$(AGENTS)/test_%.py,declared_rules differential_forward)
 agents-test:
 	$(AGENTS_PYTEST) $(AGENTS_SECOND) & second=$$!; $(AGENTS_PYTEST) $(AGENTS_THIRD) & third=$$!; \
-	  $(AGENTS_PYTEST) $(AGENTS) $(addprefix --ignore=,$(AGENTS_SECOND) $(AGENTS_THIRD)); status=$$?; \
-	  wait $$second || status=1; wait $$third && exit $$status
+	  $(AGENTS_PYTEST) $(AGENTS_FOURTH) & fourth=$$!; \
+	  $(AGENTS_PYTEST) $(AGENTS) $(addprefix --ignore=,$(AGENTS_SECOND) $(AGENTS_THIRD) $(AGENTS_FOURTH)); status=$$?; \
+	  wait $$second || status=1; wait $$fourth || status=1; wait $$third && exit $$status
 
 agents-lint: agents-packages python-sdk-packages
 	MYPYPATH=$(PY_SDK)/src $(PY_BIN)/mypy --config-file $(PY_SDK)/pyproject.toml --cache-dir $(AGENTS)/.mypy_cache \

@@ -1,12 +1,13 @@
 import gc
 import os
+import re
 
 import pytest
 
 import pawl
 from pawl.testing import Sandbox, _ServerProcess
 
-for name in [name for name in os.environ if name.upper().startswith("OPENAI_") or name.upper().endswith("_PROXY")]:
+for name in [name for name in os.environ if re.match("OPENAI_|LANGSMITH_|LANGCHAIN_|.*_PROXY$", name.upper())]:
     del os.environ[name]
 os.environ.update(
     OPENAI_AGENTS_DISABLE_TRACING="1",

@@ -33,20 +33,23 @@ async def differential_end(outcome: Any) -> None:
     """Forces a replay of the finished agent. The function is strict, so another outcome stalls it."""
 
 
-@pawl.function(strict=True)
-async def differential() -> Any:
+async def _run_durably() -> Any:
     outcome = await _current["case"].run(True, [])
     await differential_end(outcome)
     return outcome
 
 
-def compare(sandbox, client, case):
+differential = pawl.function(name="differential", strict=True)(_run_durably)
+forward_differential = pawl.durable(name="forward_differential")(_run_durably)
+
+
+def compare(sandbox, client, case, function=differential):
     """Runs the case without Pawl, on a worker, and in the sandbox, which replays after every call."""
     _current["case"] = case
     expected = _observe(case, lambda: _run_plain(case))
-    with pawl.Worker(differential, differential_end, *case.steps, client=client):
-        _assert_equal("on a worker", _observe(case, lambda: _finish(client.start(differential))), expected)
-    _assert_equal("with replays", _observe(case, lambda: _finish(sandbox.client.start(differential))), expected)
+    with pawl.Worker(function, differential_end, *case.steps, client=client):
+        _assert_equal("on a worker", _observe(case, lambda: _finish(client.start(function))), expected)
+    _assert_equal("with replays", _observe(case, lambda: _finish(sandbox.client.start(function))), expected)
     return expected
 
 

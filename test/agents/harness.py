@@ -98,6 +98,12 @@ def openai_model(name="small"):
     return agents.OpenAIChatCompletionsModel(name, openai.AsyncOpenAI(base_url=model.url, api_key="unused"))
 
 
+def langchain_model(name="small"):
+    from langchain_openai import ChatOpenAI  # Most tests do not need this slow import.
+
+    return ChatOpenAI(model=name, base_url=model.url, api_key="unused", max_retries=0, stream_usage=True)
+
+
 def session_file():
     return os.path.join(tempfile.mkdtemp(dir=_directory.name), "session.db")
 

@@ -21,7 +21,7 @@ together = threading.Barrier(2)
 class Basket:
     items: list[str] = field(default_factory=list)
     total: Decimal = Decimal(0)
-    client: object = field(default_factory=threading.Lock)
+    client: object = field(default_factory=lambda: pawl.untracked(threading.Lock()))
 
 
 def lookup(order: str) -> str:

@@ -27,7 +27,7 @@ async def forward_shop(framework: str, stream: bool = False) -> str:
 @pytest.mark.parametrize("status", [401, 500])
 def test_a_provider_outage_or_an_expired_key_waits(sandbox, framework, status):
     model.play(call("book") + call("complain"), Status(status))
-    run = sandbox.start(forward_shop, framework, stream=framework == "pydantic")
+    run = sandbox.start(forward_shop, framework)
     (stall,) = sandbox.wait_stalled(run)
     assert stall.remedy.name == f"{framework}.model"
     model.play("done")

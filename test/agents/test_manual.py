@@ -5,12 +5,14 @@ import json
 
 import agents
 import harness
+import pytest
 from pydantic_ai import Agent
 from pydantic_ai.ui.vercel_ai import VercelAIAdapter
 from starlette.requests import Request
 from starlette.responses import Response
 
 import pawl
+from pawl.langchain import create_agent
 from pawl.openai_agents import DurableRunner
 from pawl.pydantic_ai import PawlDurability
 
@@ -18,10 +20,11 @@ from pawl.pydantic_ai import PawlDurability
 # isort: split
 from pawl.pydantic_ai import UIRequest, ui_response
 
-model, chat_model = harness.pydantic_model(), harness.openai_model()
+model, chat_model, chain_model = harness.pydantic_model(), harness.openai_model(), harness.langchain_model()
 
 
 def look_up(order: str) -> str:
+    """Returns the status of an order."""
     return f"{order} has shipped"
 
 
@@ -41,7 +44,7 @@ async def refund(order: str) -> str:
 agent = Agent(model, name="helpdesk", tools=[look_up, refund], capabilities=[PawlDurability()])
 
 
-@pawl.function(strict=True)
+@pawl.durable
 async def helpdesk(question: str) -> str:
     return (await agent.run(question)).output
 
@@ -49,13 +52,26 @@ async def helpdesk(question: str) -> str:
 runner = DurableRunner(agents.Agent(name="triage", model=chat_model, tools=[agents.function_tool(look_up)]))
 
 
-@pawl.function(strict=True)
+@pawl.durable
 async def triage(question: str) -> str:
     return (await runner.run(question)).final_output
 
 
-@pawl.function(strict=True)
+clerk = create_agent(chain_model, [look_up, refund], name="clerk")
+
+
+@pawl.durable
+async def counter(question: str) -> str:
+    return (await clerk.ainvoke({"messages": question}))["messages"][-1].text
+
+
+@pawl.durable
 async def chat_turn(request: UIRequest) -> None:
+    await request.dispatch(VercelAIAdapter, agent=agent)
+
+
+@pawl.function(strict=True)
+async def classic_turn(request: UIRequest) -> None:
     await request.dispatch(VercelAIAdapter, agent=agent)
 
 
@@ -63,11 +79,11 @@ async def chat_route(request: Request) -> Response:
     return await ui_response(chat_turn, request)
 
 
-async def post(body):
+async def post(body, route=chat_route):
     async def receive():
         return {"type": "http.request", "body": json.dumps(body).encode()}
 
-    response = await chat_route(Request({"type": "http", "headers": [(b"content-type", b"application/json")]}, receive))
+    response = await route(Request({"type": "http", "headers": [(b"content-type", b"application/json")]}, receive))
     return response, "".join([text async for text in response.body_iterator])
 
 
@@ -81,7 +97,7 @@ def test_a_frontend_gets_each_event_once_after_a_crash(sandbox):
     assert [text.count(part) for part in ('"type":"start"', "A1 has shipped", "Soon.", "[DONE]")] == [1] * 4, text
     assert asyncio.run(post({}))[0].status_code == 422
     harness.model.play(harness.Status(401))
-    response, text = asyncio.run(post(body))
+    response, text = asyncio.run(post(body, lambda request: ui_response(classic_turn, request)))
     assert '"type":"error"' in text
     assert harness.failure_of(sandbox.client.execution(response.headers["Pawl-Execution-Id"])).data["status"] == 401
 
@@ -95,7 +111,8 @@ def test_only_the_approved_order_is_refunded(sandbox):
     assert harness.model.tool_results() == ["The manager has declined.", "A2 is refunded"]
 
 
-def test_runner_calls_its_tool(sandbox):
+@pytest.mark.parametrize("function", [triage, counter])
+def test_the_other_adapters_call_their_tool(sandbox, function):
     harness.model.play(harness.call("look_up", order="A1"), "Soon.")
-    assert triage.run("Where is A1?") == "Soon."
+    assert function.run("Where is A1?") == "Soon."
     assert harness.model.tool_results() == ["A1 has shipped"]

@@ -10,12 +10,17 @@ import pytest
 import pawl
 
 PACKAGE = Path(pawl.__file__).parent
-FRAMEWORKS = ("agents", "anyio", "pydantic_ai")
+FRAMEWORKS = ("agents", "anyio", "langchain", "langchain_core", "langgraph", "langsmith", "pydantic_ai")
 # The frameworks document these names, but their modules have no __all__.
 DOCUMENTED = {
     "agents.function_schema.function_schema",
     "agents.items.TResponseStreamEvent",
     "agents.tool_context.ToolContext",
+    "langchain_core.exceptions.ModelRefusalError",
+    "langchain_core.runnables.config.merge_configs",
+    "langgraph.checkpoint.memory.InMemorySaver",
+    "langgraph.store.base.SearchItem",
+    "langgraph.store.memory.InMemoryStore",
     "pydantic_ai.exceptions",
     "pydantic_ai.models.Model",
     "pydantic_ai.models.StreamedResponse",
@@ -51,7 +56,7 @@ def violations(source):
                     yield name
 
 
-@pytest.mark.parametrize("adapter", ["_agents", "openai_agents", "pydantic_ai"])
+@pytest.mark.parametrize("adapter", ["_agents", "langchain", "openai_agents", "pydantic_ai"])
 def test_an_adapter_uses_only_public_names(adapter):
     files = list((PACKAGE / adapter).glob("*.py"))
     assert files

@@ -56,7 +56,7 @@ from pawl._errors import (
     Unauthenticated,
     Unavailable,
 )
-from pawl._in_function import in_function, terminal_errors
+from pawl._in_function import in_function, raises, terminal_errors
 from pawl._inline import InlineStep, inline_step
 from pawl._parallel import each, race, select, spawn
 from pawl._plans import PlannedCall, RepairGroup, RepairPlan
@@ -82,6 +82,7 @@ from pawl._targets import (
     workflow,
 )
 from pawl._triggers import Cron, Event
+from pawl._untracked import untracked
 from pawl._version import __version__
 from pawl._worker.attempt import Attempt, TaskLogHandler, attempt, checkpoint, emit, flush, last_checkpoint
 from pawl._worker.check import Finding, check
@@ -102,8 +103,8 @@ __all__ = [
     "attempt", "callback", "canceled", "check", "checkpoint",
     "compensate", "context", "continue_with", "declared", "delete_entity", "durable", "each", "emit", "entity",
     "entity_key", "execution_id", "flush", "function", "in_function", "inline_step", "lambda_handler",
-    "last_checkpoint", "now", "race", "random",
+    "last_checkpoint", "now", "race", "raises", "random",
     "receive", "ref", "register", "remote_function", "remote_step", "replay", "replaying", "request", "resource",
     "select", "serve", "set_state", "shield", "since", "sleep", "sleep_until", "spawn", "step", "task",
-    "terminal_errors", "use_context", "uuid", "wait_for", "workflow",
+    "terminal_errors", "untracked", "use_context", "uuid", "wait_for", "workflow",
 ]  # fmt: skip

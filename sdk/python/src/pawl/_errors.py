@@ -43,6 +43,10 @@ class DefectAfterEffect(Defect):
     """A defect of a step that has had its effect. A forward-only execution parks the call instead of retrying it."""
 
 
+class Exhausted(Failure):
+    """An error after which further attempts would cost too much. A forward-only execution parks the call."""
+
+
 class RetryAfter(Failure):
     """Raised by a step when a provider has asked for a delay, as in a Retry-After header.
 
@@ -86,6 +90,7 @@ class CallError(PawlError):
     remaining_effects: tuple[RemainingEffect, ...] = ()
     _outcome = "failed"
     _entry = 0  # the position of the failure in the journal
+    _decided = False  # The call has not set on_error, so in a forward-only execution the failure is terminal.
 
     def __init__(self, ref: str, name: str, type: str, message: str, data: Any = None) -> None:
         super().__init__(ref, name, type, message, data)

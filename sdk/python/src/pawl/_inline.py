@@ -169,3 +169,8 @@ def with_ref_tag(step: InlineStep[T], tag: str) -> InlineStep[T]:
 def set_on_error(step: InlineStep[Any], on_error: Literal["raise"] | None) -> None:
     """Applies the option to every call of a step. An agent makes its own calls, so its user cannot set it there."""
     step._raise_errors = step.options(on_error=on_error)._raise_errors
+
+
+def raises_errors(step: InlineStep[Any]) -> bool:
+    """Reports whether set_on_error has made the step's calls receive their errors."""
+    return step._raise_errors

@@ -25,7 +25,7 @@ test('the agent of the manual refunds an approved order', async (t) => {
   const { model, toolResults } = await scriptedModel(t, [{ calls: { refund: { order: 'A1' } } }, { text: 'Done.' }])
 
   const agent = new ToolLoopAgent({ ...durable('helpdesk', { model, tools: { refund } }), instructions: 'Be brief.' })
-  const helpdesk = pawl.fn('helpdesk', { strict: true }, async (prompt: string) => {
+  const helpdesk = pawl.durableFn('helpdesk', async (prompt: string) => {
     return (await agent.generate({ prompt })).text
   })
 

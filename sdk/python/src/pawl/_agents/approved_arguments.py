@@ -1,18 +1,21 @@
-"""Records the validated arguments of a call that needs approval, so that a deployment cannot change them."""
+"""Records the arguments of calls that need approval or run as function code, so that no replay changes them."""
 
 import copy
 import json
 from collections.abc import Callable
+from typing import NoReturn
 
 from pawl._agents.outputs import ChangedOutput, restore_value, value_record
 from pawl._agents.records import has_finished_step
 from pawl._agents.steps import Record, identifier
 from pawl._calls import invocation_of
 from pawl._payload import MASKED_KEY, digest, digest_value, to_json
+from pawl._replay import records
 from pawl._replay.future import enter
 from pawl._replay.records import VALUE, Call
 
 _PREFIX = "arguments."
+_START = "/start"  # follows the key of a call in the record of its start
 
 # Returns the arguments of a call after validation, or None if they are invalid or unknown.
 Validate = Callable[[], Record | None]
@@ -23,7 +26,10 @@ class ApprovedArguments:
 
     def __init__(self) -> None:
         loaded = enter("an agent").machine.matcher.loaded
-        self._loaded = [(r, json.loads(r.output)) for r in loaded if r.kind == VALUE and r.name.startswith(_PREFIX)]
+        self._loaded: dict[str, list[tuple[records.Record, Record]]] = {}  # by call key
+        for record in (r for r in loaded if r.kind == VALUE and r.name.startswith(_PREFIX)):
+            self._loaded.setdefault((data := json.loads(record.output))["call"], []).append((record, data))
+        self._count = sum(map(len, self._loaded.values()))
         self._by_key: dict[str, Record] = {}
         self._pending: dict[str, dict[str, Record]] = {}  # by input digest and call key
 
@@ -43,22 +49,25 @@ class ApprovedArguments:
         key, stored = pending.popitem()  # An older call with the same input has been rejected.
         if has_finished_step(input) or (arguments := validate()) is None:
             return None
-        try:
-            return _restore(arguments, stored["arguments"])
-        except ChangedOutput as change:
-            reason = (
-                f"the approved call {key} of the tool {input['name']} would get different arguments ({change}); "
-                "restore the tool's parameters and validators until this execution has finished, or add "
-                f'dropped=["{_name(input)}"] to the function if its approvals also cover the new arguments'
-            )
-        branch = enter("an agent")
-        branch.machine.abort(branch, reason, mismatch=True)
+        return _restore_or_stall(f"approved call {key}", input, arguments, stored)
+
+    def pin(self, key: str, input: Record, arguments: Record) -> Record:
+        """Returns the arguments with which a tool in function code has first started. Stalls if they no longer fit."""
+        if not arguments or _name(input) in invocation_of("an agent")[1].code.dropped:
+            return arguments
+        if (start := key + _START) not in self._by_key:
+            self._by_key[start] = self._load_or_store(start, input, lambda: arguments)
+            if start not in self._loaded:
+                return arguments
+        if not (stored := self._by_key[start]) or stored["input"] != input_digest(input):
+            return arguments
+        return _restore_or_stall(f"started call {key}", input, arguments, stored)
 
     def _load_or_store(self, key: str, input: Record, validate: Validate) -> Record:
         branch, name = enter("an agent"), _name(input)
-        for record, data in self._loaded:
+        for record, data in self._loaded.get(key, ()):
             stored = data[MASKED_KEY] if isinstance(data[MASKED_KEY], dict) else {}  # A recording has a placeholder.
-            if (record.name, data["call"]) == (name, key) and (not stored or stored["input"] == input_digest(input)):
+            if record.name == name and (not stored or stored["input"] == input_digest(input)):
                 branch.machine.call(branch, Call(VALUE, name, record.output, record.digest))
                 return stored
         if (arguments := validate()) is None:
@@ -67,7 +76,7 @@ class ApprovedArguments:
         values = {parameter: value_record(value, len(arguments)) for parameter, value in arguments.items()}
         stored = {"input": input_digest(input), "arguments": values}
         text = to_json({"call": key, MASKED_KEY: stored})
-        branch.machine.call(branch, Call(VALUE, name, text, digest(f"{key}:{len(self._loaded)}")))
+        branch.machine.call(branch, Call(VALUE, name, text, digest(f"{key}:{self._count}")))
         return stored
 
 
@@ -90,7 +99,21 @@ def _name(input: Record) -> str:
     return _PREFIX + identifier(str(input["name"]))
 
 
-def _restore(arguments: Record, recorded: Record) -> Record:
-    if removed := recorded.keys() - arguments.keys():
-        raise ChangedOutput(f"the parameter {min(removed)} is missing")
-    return {name: restore_value(value, recorded.get(name, {}), name) for name, value in arguments.items()}
+def _restore_or_stall(call: str, input: Record, arguments: Record, stored: Record) -> Record:
+    recorded = stored["arguments"]
+    try:
+        if removed := recorded.keys() - arguments.keys():
+            raise ChangedOutput(f"the parameter {min(removed)} is missing")
+        return {name: restore_value(value, recorded.get(name, {}), name) for name, value in arguments.items()}
+    except ChangedOutput as change:
+        refuse_changed_arguments(call, input, str(change))
+
+
+def refuse_changed_arguments(call: str, input: Record, change: str) -> NoReturn:
+    branch = enter("an agent")
+    reason = (
+        f"the {call} of the tool {input['name']} would get different arguments ({change}); "
+        "restore the tool's parameters and validators until this execution has finished, or add "
+        f'dropped=["{_name(input)}"] to the function if its approvals also cover the new arguments'
+    )
+    branch.machine.abort(branch, reason, mismatch=True)

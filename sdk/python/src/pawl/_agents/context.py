@@ -21,6 +21,7 @@ from pawl._agents.objects import is_mutable as is_mutable
 from pawl._agents.shared_data import attributes, is_client, members, shared_data
 from pawl._errors import DefectAfterEffect, Terminal
 from pawl._payload import Decoder, decoder_of, digest_value, encode, to_json
+from pawl._untracked import is_untracked
 
 _UNTYPED = "$untyped"  # marks the tags of a value that must be decoded without its annotation
 
@@ -41,7 +42,7 @@ class ContextSnapshot:
         """Returns a context that one attempt may change."""
         if self._shared_before is None:
             self._shared_before = self._shared_data(self._context)
-        if not self._data and not isinstance(self._context, dict | SimpleNamespace):
+        if is_untracked(self._context) or not (self._data or isinstance(self._context, dict | SimpleNamespace)):
             return self._context
         context = copy.copy(self._context)
         for name in fields_of(context).keys() - self._shared - self._data.keys():  # Function code has added it.
@@ -55,15 +56,7 @@ class ContextSnapshot:
     def changes(self, context: Any) -> dict[str, Any]:
         """Returns the changes of an attempt as JSON. For a list that has grown, it contains only the new items."""
         fields = fields_of(context)
-        if lost := self._shared_data(context).symmetric_difference(self._shared_before or ()):
-            names = sorted(path[0] for path in lost if path[0] in fields or path[0] in attributes(context))
-            place = f"the context field {names[0]}" if names else "the context"
-            raise DefectAfterEffect(
-                f"the tool {self._tool} has run, but a replay could not restore its change to {place}; keep data in "
-                "public fields of the context, in dataclasses or collections that hold no client; if the data is a "
-                "client's cache, use a private attribute and give the client a close method",
-                type="InvalidContext",
-            )
+        self._check_shared_data(context, self._shared_before or set(), self._tool)
         if context is self._context:
             return {}
         for name in self._share_new_clients(context):
@@ -82,6 +75,17 @@ class ContextSnapshot:
             changes["aliases"] = {"added": sorted(after - before), "removed": sorted(before - after)}
         self._add_identities(changes, fields, self._copies.pop(id(context)))
         return mask_credentials(changes)
+
+    def _check_shared_data(self, context: Any, before: set[tuple[Any, ...]], tool: str) -> None:
+        if lost := self._shared_data(context).symmetric_difference(before):
+            names = sorted(path[0] for path in lost if path[0] in fields_of(context) | attributes(context))
+            place = f"the context field {names[0]}" if names else "the context"
+            raise DefectAfterEffect(
+                f"the tool {tool} has run, but a replay could not restore its change to {place}; keep data in "
+                "public fields of the context, in dataclasses or collections that hold no client; if the data is a "
+                "client's cache, use a private attribute and give the client a close method",
+                type="InvalidContext",
+            )
 
     def _add_field(self, changes: dict[str, Any], name: str, value: Any) -> None:
         if is_unchanged(value, old := self._data.get(name, ABSENT)):
@@ -118,14 +122,16 @@ class ContextSnapshot:
     def _share_new_clients(self, context: Any) -> list[str]:
         """Passes lazily created clients to later tools, and returns their fields. A replay creates them again."""
         current, own = (attributes(item) | fields_of(item) for item in (self._context, context))
-        names = [name for name, value in own.items() if is_client(value) and current.get(name) is None]
-        names = [name for name in names if not shared_data({name: own[name]}, (), self._package)]
+        names = [name for name, value in own.items() if current.get(name) is None and self._is_shareable(name, value)]
         for name in names:
             assign(self._context, name, own[name])
             self._data.pop(name, None)
             self._originals.exclude(name)
             self._shared.add(name)
         return names
+
+    def _is_shareable(self, name: str, value: Any) -> bool:
+        return is_untracked(value) or (is_client(value) and not shared_data({name: value}, (), self._package))
 
     def apply(self, changes: dict[str, Any]) -> None:
         """Applies recorded changes to the function's own objects, and merges them with concurrent changes."""

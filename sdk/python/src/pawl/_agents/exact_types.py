@@ -7,6 +7,7 @@ They use the same keys as the data, so maskedFields also hides the keys inside a
 import contextlib
 import copy
 import functools
+import json
 import sys
 from collections import Counter, OrderedDict, defaultdict
 from datetime import datetime, timezone
@@ -16,7 +17,7 @@ from typing import Any
 from zoneinfo import ZoneInfo
 
 from pawl._agents.object_details import CLASS, PARTS
-from pawl._agents.objects import assign, children_of, is_equal
+from pawl._agents.objects import assign, children_of, is_data, is_equal
 from pawl._agents.shared_data import SCALARS
 from pawl._payload import MASKED_VALUE, decoder_of, message_of, to_json
 from pawl._replay.future import enter
@@ -50,6 +51,17 @@ def apply_tags(decoded: Any, tags: Any, tool: str) -> Any:
         reason = f"cannot restore a recorded value of the tool {tool}: {message_of(error)}"
     branch = enter("an agent")
     branch.machine.abort(branch, f"{reason}; restore its class, and import it at module level", mismatch=True)
+
+
+def pack_value(value: Any) -> dict[str, Any]:
+    """Returns JSON from which unpack_value restores the value exactly. Raises TypeError if there is none."""
+    if not is_data(value) or (tags := find_tags(value, plain := json.loads(to_json(value)))) is None:
+        raise TypeError(f"a {type(value).__name__} cannot be recorded")
+    return {"value": plain, **({"tags": tags} if tags else {})}
+
+
+def unpack_value(data: dict[str, Any], tool: str) -> Any:
+    return apply_tags(data["value"], data.get("tags"), tool)
 
 
 def factory_name(value: defaultdict[Any, Any]) -> str | None:

@@ -8,9 +8,10 @@ from typing import Any
 from pydantic import BaseModel
 
 from pawl._agents.shared_data import CLOSE_METHODS, SCALARS
+from pawl._untracked import is_untracked
 from pawl._values.shape import is_record
 
-_MAX_DEPTH = 32  # A value that is nested deeper, such as a cycle, is shared like a client.
+MAX_DEPTH = 32  # A value that is nested deeper, such as a cycle, is shared like a client.
 ABSENT = object()
 
 Path = tuple[str, ...]
@@ -18,7 +19,7 @@ Path = tuple[str, ...]
 
 def is_mutable(context: Any) -> bool:
     """Reports whether a tool could change the data of a context."""
-    if isinstance(context, SCALARS):
+    if isinstance(context, SCALARS) or is_untracked(context):
         return False
     if isinstance(context, dict | list | set | SimpleNamespace):
         return True
@@ -41,6 +42,8 @@ def children_of(value: Any) -> dict[str, Any]:
 
 
 def fields_of(context: Any) -> dict[str, Any]:
+    if is_untracked(context):
+        return {}
     if isinstance(context, list):
         return {"items": context}
     if isinstance(context, dict):
@@ -72,12 +75,14 @@ def assign(context: Any, name: str, value: Any) -> None:
 def is_data(value: Any, depth: int = 0) -> bool:
     if isinstance(value, SCALARS):
         return True
+    if is_untracked(value):
+        return False
     if isinstance(value, dict):
         value = [*value, *value.values()]
     elif is_record(type(value)) and not isinstance(value, tuple):
         value = list(fields_of(value).values())
     is_collection = isinstance(value, list | tuple | set | frozenset)
-    return is_collection and depth < _MAX_DEPTH and all(is_data(item, depth + 1) for item in value)
+    return is_collection and depth < MAX_DEPTH and all(is_data(item, depth + 1) for item in value)
 
 
 def walk(fields: dict[str, Any]) -> Iterator[tuple[Path, Any, Path]]:

@@ -61,6 +61,35 @@ def format_object(value: Any) -> Any:
     return json.dumps(value, ensure_ascii=False, separators=(",", ":"))
 
 
+def text_record(output: Any) -> Record:
+    """Stores JSON text, such as an MCP result, as objects. A masked copy preserves any whitespace for the model."""
+
+    def parse(text: Any) -> Any:
+        return value if isinstance(value := parse_object(text), dict) and MASKED_KEY not in value else text
+
+    if (parsed := _map_text(output, parse)) == output:
+        return {"output": output}
+    original = {} if _map_text(parsed, format_object) == output else {MASKED_KEY: {"output": output}}
+    return {"output": parsed, "jsonText": True, **original}
+
+
+def recorded_text(record: Record) -> Any:
+    """Reverses text_record."""
+    if not record.get("jsonText"):
+        return record["output"]
+    original = record.get(MASKED_KEY)  # A recording has a placeholder instead.
+    return original["output"] if isinstance(original, dict) else _map_text(record["output"], format_object)
+
+
+def _map_text(output: Any, convert: Callable[[Any], Any]) -> Any:
+    """Converts a result, or the text in each of its content parts."""
+    if isinstance(output, list):
+        return [_map_text(item, convert) for item in output]
+    if isinstance(output, dict) and output.get("type") == "text" and "text" in output:
+        return {**output, "text": convert(output["text"])}
+    return convert(output)
+
+
 def tool_record(tool: str, build: Callable[[], Record]) -> Record:
     """Returns the record of a finished tool as plain JSON. Errors are terminal, because a retry repeats the effect."""
     try:
@@ -79,7 +108,7 @@ def tool_record(tool: str, build: Callable[[], Record]) -> Record:
 
 def check_tool_result(tool: str, record: Any) -> None:
     """Stalls the function if a mock or a rerun has supplied a result in the wrong format."""
-    if not isinstance(record, dict) or record.keys().isdisjoint(("output", "modelError", "kind")):
+    if not isinstance(record, dict) or record.keys().isdisjoint(("output", "modelError", "error", "kind")):
         branch = enter("an agent")
         reason = f'the result of the tool {tool} must have the form {{"output": VALUE}}'
         branch.machine.abort(branch, f"{reason}; fix the mock, or terminate the execution and rerun it")

@@ -2,18 +2,29 @@
 
 import contextlib
 import contextvars
+import functools
 import json
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterable, Iterator
 from typing import Any, NoReturn, TypeVar
 
+from pawl._agents.billing import Bill
 from pawl._agents.context import context_digest
 from pawl._agents.outputs import ChangedOutput, output_record, restore_output
 from pawl._agents.records import prompt_hash
 from pawl._agents.run_history import RunHistory, RunOrder
-from pawl._agents.steps import AgentSteps, Record, call_step, in_function_code, usage_record
+from pawl._agents.steps import (
+    AgentSteps,
+    Record,
+    call_step,
+    check_context,
+    in_function_code,
+    is_forward_only,
+    usage_record,
+)
 from pawl._calls import invocation_of
 from pawl._errors import CallError, Canceled
+from pawl._inline import with_ref_tag
 from pawl._payload import MASKED_KEY, causes_of, digest, digest_value, encode, explain, to_json
 from pawl._replay import records
 from pawl._replay.branches import Branch, current_branch
@@ -24,6 +35,7 @@ from pawl._replay.results import entry_of
 
 T = TypeVar("T")
 
+_USAGE_TAG = "usage"  # marks a call of the model step that only reports the tokens of sub-agents
 _current: contextvars.ContextVar["AgentRun | None"] = contextvars.ContextVar("pawl.agent_run", default=None)
 
 
@@ -35,6 +47,7 @@ class AgentRun:
     """
 
     def __init__(self, steps: AgentSteps, context: Any = None) -> None:
+        check_context(steps.name, context)
         self.steps, self.context = steps, context
         self.parent: AgentRun | None = current_run()
         self.ended = False
@@ -202,7 +215,7 @@ class _Runs:
         return f"{place}:{self._started[place]}"
 
     def observe(self, branch: Branch, call: Call, promise: Promise) -> None:
-        if call.kind == VALUE or (call.closure is not None and call.name.endswith(".io")):
+        if call.kind == VALUE or call.ref_tag == _USAGE_TAG or (call.closure is not None and call.name.endswith(".io")):
             return
         innermost = run = None if call.kind in INSTANT else current_run()
         while run is not None:
@@ -244,6 +257,8 @@ async def call_model(
             run.fingerprint = digest(prompt_hash([input[MASKED_KEY], instructions, context_digest(run.context)]))
         following = {**input, "turn": input["turn"] + 1, **({"prompt": []} if "prompt" in input else {})}
         run.next_turn = digest_value(following, encode(following))
+    if is_forward_only():
+        return await call_step(steps.model, functools.partial(_limit_billed_failures, steps, closure), input)
     pending = _runs().delegated
     delegated = pending.pop(steps.name, Counter())
 
@@ -259,11 +274,28 @@ async def call_model(
         raise
 
 
-def charge_delegated(steps: AgentSteps, record: Record) -> None:
-    """Adds the tokens in a tool's record to the agent's next model step, where a token budget counts them."""
-    if isinstance(usage := record.get("delegatedUsage"), dict):
-        counts = {name: count for name, count in usage.items() if isinstance(count, int)}  # A count may be masked.
+async def _limit_billed_failures(steps: AgentSteps, closure: Callable[[], Awaitable[Record]]) -> Record:
+    with Bill(steps.model_is_unlimited, is_model_call=True).count_failures():
+        return await closure()
+
+
+async def charge_delegated(steps: AgentSteps, record: Record, call_id: str) -> None:
+    """Reports the tokens in a tool's record through the agent's model step, where a token budget counts them.
+
+    A forward-only function calls that step at once, without a request. A classic one adds them to its next model call.
+    """
+    if not isinstance(usage := record.get("delegatedUsage"), dict):
+        return
+    counts = Counter({name: count for name, count in usage.items() if isinstance(count, int)})  # A count may be masked.
+    if not is_forward_only():
         _runs().delegated.setdefault(steps.name, Counter()).update(counts)
+        return
+
+    async def report() -> Record:
+        return {"usage": usage_record(counts["input"], counts["output"])}
+
+    # Unlike call_step, this call also follows a cancellation.
+    await with_ref_tag(steps.model, _USAGE_TAG).call_async(report, input={"operation": "usage", "call": call_id})
 
 
 def _is_step(call: Call, prefix: str) -> bool:

@@ -14,6 +14,7 @@ from types import MemberDescriptorType, ModuleType, SimpleNamespace
 from typing import Any
 from uuid import UUID
 
+from pawl._untracked import is_untracked
 from pawl._values.shape import is_record
 
 SCALARS = (str, int, float, type(None), Decimal, UUID, date, time, timedelta, Enum)
@@ -30,6 +31,8 @@ def shared_data(fields: dict[Any, Any], roots: Collection[Any], package: str) ->
     values, seen = set(), set(map(id, roots))
     queue: list[tuple[tuple[Any, ...], Any]] = [((name,), value) for name, value in fields.items()]
     for path, value in queue:
+        if is_untracked(value):
+            continue
         if _is_value(value, package):
             values.add((*path, repr(value)))
         elif id(value) not in seen:
@@ -41,6 +44,8 @@ def shared_data(fields: dict[Any, Any], roots: Collection[Any], package: str) ->
 def members(value: Any, package: str) -> dict[Any, Any]:
     """Returns the items of a collection, or the attributes of an object without the internal state of a client."""
     cls = type(value)  # A proxy may intercept isinstance and attribute access.
+    if is_untracked(value):
+        return {}
     if issubclass(cls, dict):
         return dict(value)
     if issubclass(cls, set | frozenset):

@@ -7,16 +7,18 @@ import functools
 import hashlib
 import re
 from collections import Counter
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from typing import Any, Literal, TypedDict
 
 from pawl._agents.context import ContextSnapshot, is_mutable, mutable_objects
+from pawl._agents.declared_context import DeclaredSnapshot, context_problem
+from pawl._agents.provider_errors import Rejected
 from pawl._calls import invocation_of
 from pawl._context import NEEDS_IN_FUNCTION, current_tool, inside_function_tool
 from pawl._duration import Duration
-from pawl._errors import Defect, Failure, PawlError, RetryAfter, StepFailed, Terminal
+from pawl._errors import Failure, PawlError, StepFailed, Terminal
 from pawl._in_function import is_in_function, raise_if_canceled
-from pawl._inline import InlineStep, inline_step, set_on_error, with_ref_tag
+from pawl._inline import InlineStep, inline_step, raises_errors, set_on_error
 from pawl._payload import digest_value, message_of, to_json
 from pawl._replay.branches import current_branch
 from pawl._replay.event_loop import TaskBranch
@@ -28,13 +30,8 @@ from pawl._worker.attempt import attempt, emit_async
 
 Record = dict[str, Any]
 
-# These errors affect every execution until someone fixes the API key, the quota or the configuration.
-_CONFIGURATION_ERRORS = ("ModelAuthenticationError", "ModelNotFoundError", "ModelQuotaExceededError", "UserError")
-_CONFIGURATION_STATUSES = (401, 402, 403, 404)
-_DEFAULT_RETRY_AFTER_SECONDS = 1
 _MAX_DELTA_CHARACTERS = 32 << 10  # Even with JSON escapes, a chunk stays below its limit of 256 KiB.
 _MCP_KEY = "pawl/idempotencyKey"
-_TEXT_TAG = "text.model"  # Older clients show only the chunks whose reference name ends with ".model".
 _WRONG_THREAD = "SQLite objects created in a thread"
 
 _mcp_calls: contextvars.ContextVar[Counter[str]] = contextvars.ContextVar("pawl.mcp_calls")  # of the current attempt
@@ -44,7 +41,8 @@ class StepOptions(TypedDict, total=False):
     """The retries, timeouts and parking of an agent's steps, as in `pawl.step`.
 
     In a forward-only function, a failing call waits for a fix. Set on_error to "raise" if a fallback model or an error
-    handler must receive the error instead.
+    handler must receive the error instead. Without retries, total_timeout or on_error, a call is parked after five
+    retries that have used tokens.
     """
 
     retries: int | Retries | None
@@ -73,6 +71,8 @@ class AgentSteps:
             if unknown := sorted(set(options or ()) - set(allowed)):
                 raise TypeError(f"{field} has the option {unknown[0]}; the allowed options are {', '.join(allowed)}")
         self.name, self._tool_options = identifier(name), tool_step
+        self.model_is_unlimited, self.tools_are_unlimited = _is_unlimited(model_step), _is_unlimited(tool_step)
+        self.tools_raise = (tool_step or {}).get("on_error") == "raise"
         self.declared: dict[str, InlineStep[Any]] = {}
         self.model, self.io = self._declare("model", model_step), self._declare("io", tool_step)
         self._shared_tool = self._declare("tool", tool_step)
@@ -92,12 +92,21 @@ class AgentSteps:
         return self.declared[suffix]
 
 
+def _is_unlimited(options: StepOptions | None) -> bool:
+    return all((options or {}).get(name) is None for name in ("retries", "total_timeout", "on_error"))
+
+
 def identifier(name: str) -> str:
     return re.sub(r"[^A-Za-z0-9_-]", "_", name)
 
 
 def in_function_code() -> bool:
     return current_branch.get() is not None
+
+
+def is_forward_only() -> bool:
+    """Reports whether the calling function code runs in a forward-only execution."""
+    return enter("an agent").machine.forward_only
 
 
 def require_async_function() -> None:
@@ -119,11 +128,16 @@ def runs_in_function(tool: Any) -> bool:
 
 async def call_step(step: InlineStep[Any], closure: Callable[[], Awaitable[Record]], input: Record) -> Record:
     """Calls a step, unless the execution has been canceled."""
+    waits = is_forward_only() and not raises_errors(step)
 
     async def run() -> Record:
         _mcp_calls.set(Counter())
         try:
             return await closure()
+        except Rejected as error:
+            if not waits:
+                raise
+            raise Failure(str(error), type=error.type, data=error.data) from error.__cause__
         except Exception as error:
             if _WRONG_THREAD not in (message := message_of(error)):
                 raise
@@ -162,15 +176,16 @@ def tool_scope() -> Iterator[None]:
         branch.quit()
 
 
-def context_lock(context: Any) -> contextlib.AbstractAsyncContextManager[None]:
+def context_lock(*contexts: Any) -> contextlib.AbstractAsyncContextManager[None]:
     """Returns a lock that runs the tool steps of a mutable context one at a time.
 
     Each step gets a copy of the context, so parallel steps could both pass a check such as "not refunded yet".
     """
-    if not is_mutable(context):
+    if not (mutable := list(filter(is_mutable, contexts))):
         return contextlib.nullcontext()
     if enter("an agent").machine.strict:
-        return _lock_objects(mutable_objects(context))
+        return _lock_objects({key: value for context in mutable for key, value in mutable_objects(context).items()})
+    context = mutable[0]
     locks: dict[int, tuple[Any, asyncio.Lock]] = invocation_of("an agent")[1].adapters.setdefault(context_lock, {})
     return locks.setdefault(id(context), (context, asyncio.Lock()))[1]  # Keeping the context keeps its id unique.
 
@@ -190,7 +205,23 @@ async def _lock_objects(objects: dict[int, Any]) -> AsyncIterator[None]:
         released.set()
 
 
-def snapshot_context(context: Any, tool: str) -> ContextSnapshot:
+def check_context(agent: str, context: Any, label: str = "context") -> None:
+    """Stalls a forward-only function if a replay could lose a change to the context. A classic one gets a warning."""
+    if problem := context_problem(context, label):
+        refuse_in_forward_only(f"in the agent {agent}, {problem}")
+
+
+def refuse_in_forward_only(problem: str) -> None:
+    """Stalls a forward-only function. In a classic function, it logs one warning for each process."""
+    if (branch := enter("an agent")).machine.forward_only:
+        branch.machine.abort(branch, problem)
+    warn_once(problem)
+
+
+def snapshot_context(steps: AgentSteps, context: Any, tool: str, label: str = "context") -> ContextSnapshot:
+    if is_forward_only():
+        check_context(steps.name, context, label)  # Function code may have changed it since the start of the run.
+        return DeclaredSnapshot(context, tool, strict=True)
     module = invocation_of("an agent")[1].code.body.__module__
     return ContextSnapshot(context, tool, package=module.partition(".")[0], strict=enter("an agent").machine.strict)
 
@@ -205,17 +236,6 @@ async def emit_delta(kind: str, delta: str) -> None:
     stop_if_cancel_requested()
     for start in range(0, len(delta), _MAX_DELTA_CHARACTERS):
         await emit_async({"type": kind, "delta": delta[start : start + _MAX_DELTA_CHARACTERS]})
-
-
-async def publish(steps: AgentSteps, ref: str, deltas: Sequence[tuple[str, str]]) -> None:
-    """Emits the text that the model call ref has withheld. Each delta is a chunk type and a text."""
-
-    async def closure() -> Record:
-        for kind, delta in deltas:
-            await emit_delta(kind, delta)
-        return {}
-
-    await call_step(with_ref_tag(steps.io, _TEXT_TAG), closure, {"operation": "publish", "call": ref})
 
 
 def warn_or_refuse(feature: str, advice: str) -> None:
@@ -245,15 +265,3 @@ def mcp_metadata(tool: str, arguments: Any, explicit: Record | None) -> Record:
 def usage_record(input: int, output: int) -> Record:
     """Returns no counts if the provider has reported none, so that a rate limit keeps its reservation."""
     return {"input": input, "output": output, "total": input + output} if input or output else {}
-
-
-def step_failure(error: Exception, kind: str, data: Record, retry_after: float | None, terminal: bool) -> Failure:
-    """Converts the error of a framework or a provider. data["status"] is its HTTP status, if it has one."""
-    status, message = data.get("status") or 0, message_of(error)
-    if status in _CONFIGURATION_STATUSES or (terminal and kind in _CONFIGURATION_ERRORS):
-        return Defect(message, type=kind, data=data)
-    if terminal or (400 <= status < 500 and status not in (408, 409, 429)):
-        return Terminal(message, type=kind, data=data)
-    if status == 429 or retry_after:
-        return RetryAfter(retry_after or _DEFAULT_RETRY_AFTER_SECONDS, message, type=kind, data=data)
-    return Failure(message, type=kind, data=data)

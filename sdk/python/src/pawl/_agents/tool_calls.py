@@ -48,6 +48,10 @@ class ToolCalls:
             _stall(f"the agent now accepts the call {key} of the tool {tool}, but the model has received its rejection")
         self._started.add(key)
 
+    def pin_arguments(self, input: Record, arguments: Record) -> Record:
+        """Returns the arguments for a tool that runs as function code, which are those of its first start."""
+        return self.arguments.pin(self._key(input["id"]), input, arguments)
+
     def require_approval(self, input: Record, validate: Validate) -> None:
         """Records that a call waits for a decision. The matcher stalls any replay that does not reach this record."""
         self.arguments.record(key := self._key(input["id"]), input, validate)

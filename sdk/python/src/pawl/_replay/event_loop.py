@@ -15,6 +15,8 @@ from typing import TYPE_CHECKING, Any, NoReturn
 
 from pawl._payload import explain, location
 from pawl._replay.branches import Body, Branch, Runnable, current_branch
+from pawl._replay.generators import finalize, watch_collections
+from pawl._replay.langgraph import foreign_graph, inside_agent, is_langchain
 from pawl._replay.records import CANCELED, Promise
 from pawl._replay.results import call_error, sleep_call
 from pawl._replay.scope import Fork, Scope
@@ -24,7 +26,7 @@ if TYPE_CHECKING:
     from pawl._replay.machine import Machine
 
 # The prefix "agents." would also match the packages of many applications.
-_AGENT_FRAMEWORKS = ("pydantic_ai.", "agents.run_internal.", "agents.util._asyncio_tasks")
+_AGENT_FRAMEWORKS = ("pydantic_ai.", "agents.run_internal.", "agents.util._asyncio_tasks", "langgraph.pregel.")
 
 # The functions of asyncio that read the outcome of a task on behalf of the code. Any other read by asyncio is
 # bookkeeping, such as the logging callback of shield in Python 3.14, and leaves the outcome unknown to the code.
@@ -292,12 +294,22 @@ def waiting_frames() -> Iterator[FrameType]:
     """
     branch = current_branch.get()
     while branch is not None and isinstance(branch := branch.promise.owner, TaskBranch):
-        frames: list[FrameType] = []
-        awaited: Any = branch.task and branch.task.get_coro()
-        while frame := getattr(awaited, "cr_frame", None) or getattr(awaited, "gi_frame", None):
-            frames.append(frame)
-            awaited = getattr(awaited, "cr_await", None) or getattr(awaited, "gi_yieldfrom", None)
-        yield from reversed(frames)
+        yield from reversed(_suspended_frames(branch))
+
+
+def _suspended_frames(branch: TaskBranch) -> list[FrameType]:
+    frames: list[FrameType] = []
+    awaited: Any = branch.task and branch.task.get_coro()
+    while frame := getattr(awaited, "cr_frame", None) or getattr(awaited, "gi_frame", None):
+        frames.append(frame)
+        awaited = getattr(awaited, "cr_await", None) or getattr(awaited, "gi_yieldfrom", None)
+    return frames
+
+
+def waiting_location(branch: Branch) -> str:
+    """Returns a suffix for a message that names the application's line at which a task waits, if there is one."""
+    frames = _suspended_frames(branch) if isinstance(branch, TaskBranch) else []
+    return location(traceback.StackSummary.extract((frame, frame.f_lineno) for frame in frames))
 
 
 def caller_location() -> str:
@@ -450,6 +462,7 @@ class _Callback(asyncio.Handle):
             return
         loop = self._loop
         asyncio._set_running_loop(loop)
+        sys.set_asyncgen_hooks(None, finalize)
         if (sampler := loop.machine.sampler) is not None:
             sampler.start(loop.machine)
         try:
@@ -461,6 +474,7 @@ class _Callback(asyncio.Handle):
                 sampler.stop()
             loop.group_is_failing, loop.batch = False, None
             asyncio._set_running_loop(None)
+            sys.set_asyncgen_hooks(None, None)
             if loop.wakeups or loop.polls:
                 loop.queue_deferred(polls=not isinstance(self, _CancellationPoll))
 
@@ -502,6 +516,7 @@ class EventLoop(_Base):  # type: ignore[misc]
     def __init__(self, machine: Machine) -> None:
         _order_as_completed()
         _order_wait()
+        watch_collections()
         self.machine = machine
         self.group_is_failing = False  # The running callback is that of a TaskGroup with a failed task.
         self.wakeups: list[tuple[int, Runnable]] = []  # of the tasks that AnyIO has canceled, with their serials
@@ -572,11 +587,14 @@ class EventLoop(_Base):  # type: ignore[misc]
         return shield
 
     def create_task(
-        self, coro: Coroutine[Any, Any, Any], *, name: str | None = None, context: Any = None, **_: Any
+        self, coro: Coroutine[Any, Any, Any], *, name: str | None = None, context: Any = None, **options: Any
     ) -> asyncio.Task[Any]:
+        """With the option shares_scope, the task does not change the positions of its parent's later branches."""
         parent, context = current_branch.get(), context.copy() if context else contextvars.copy_context()
         if self.machine.forward_only:
             _watch_gather()
+            if "langgraph" in sys.modules and (reason := foreign_graph(sys._getframe(1))):
+                self.machine.stall(reason + caller_location())
         branch = TaskBranch(self, None, context)
         branch.started = True
         branch.task = task = _Task(coro, loop=self, name=name, context=context)
@@ -587,6 +605,9 @@ class EventLoop(_Base):  # type: ignore[misc]
         if frame is not None and frame.f_code is _GATHER:
             task.only_feeds_gather = task.only_waits
         shielded = frame is not None and frame.f_code is _SHIELD
+        if parent is not None and options.get("shares_scope"):
+            self.machine.attach(parent, branch, parent.scope)
+            return task
         self.machine.attach(parent, branch, self._item(parent, frame) if parent and frame and not shielded else None)
         branch.shields += shielded
         return task
@@ -605,7 +626,7 @@ class EventLoop(_Base):  # type: ignore[misc]
             self.machine.stall(explain(context["exception"]), error=context["exception"])
 
     def run_in_executor(self, executor: Executor | None, work: Callable[..., Any], *args: Any) -> asyncio.Future[Any]:
-        if not isinstance(executor, DirectExecutor):
+        if not isinstance(executor, DirectExecutor) and not (inside_agent.get() and is_langchain(sys._getframe(1))):
             self._refuse()
         future = self.create_future()
         try:
@@ -613,6 +634,11 @@ class EventLoop(_Base):  # type: ignore[misc]
         except Exception as error:
             future.set_exception(error)
         return future
+
+    def call_soon_threadsafe(self, callback: Callable[..., object], *args: Any, context: Any = None) -> asyncio.Handle:
+        if current_branch.get() is None or not self.machine.forward_only or not is_langchain(sys._getframe(1)):
+            self._refuse()
+        return self.call_soon(callback, *args, context=context)
 
     def get_task_factory(self) -> None:
         return None
@@ -632,4 +658,4 @@ class EventLoop(_Base):  # type: ignore[misc]
         raise RuntimeError(reason)
 
     getaddrinfo = create_connection = create_unix_connection = create_server = _refuse
-    sock_connect = add_reader = add_writer = subprocess_exec = subprocess_shell = call_soon_threadsafe = _refuse
+    sock_connect = add_reader = add_writer = subprocess_exec = subprocess_shell = _refuse

@@ -10,6 +10,7 @@ from pawl._replay.scope import Fork
 _BATCHES = "_pawl_batches"
 # The attribute of an exception that lists the effects which were called while it was in flight.
 CLEANUP_CALLS = "_pawl_cleanup_calls"
+BOOKKEEPING = (_BATCHES, CLEANUP_CALLS)
 _MAX_CAUSES = 32
 
 # A forward-only execution makes no call while it handles one of these errors, because they are nearly always bugs.
@@ -18,6 +19,8 @@ PROGRAMMING_ERRORS = (NameError, TypeError, AttributeError, Defect)
 BRANCH_BUGS = (*PROGRAMMING_ERRORS, LookupError, ArithmeticError, AssertionError, ImportError)
 
 terminal_classes: set[type[Exception]] = set()  # from pawl.terminal_errors
+# These errors are not decisions, so they stall a forward-only execution although they are terminal in a classic one.
+defect_classes: set[type[Exception]] = {Defect}
 
 
 class Continue(BaseException):

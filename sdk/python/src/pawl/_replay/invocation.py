@@ -12,14 +12,14 @@ from typing import Any, NoReturn
 from pawl._context import NO_CONTEXT, current_context
 from pawl._declared_fields import input_problem
 from pawl._error_report import error_output, error_reason
-from pawl._errors import BadSignal, CallError, Canceled, Defect, PayloadError, Terminal
+from pawl._errors import BadSignal, CallError, Canceled, PayloadError, Terminal
 from pawl._payload import Signature, encode, explain, shorten
 from pawl._replay.arrivals import Arrivals
 from pawl._replay.branches import Branch, CodeSampler, Stop
 from pawl._replay.defaults import decode_input
 from pawl._replay.entity_state import ENTITY_RECORD, EntityState, split_key
 from pawl._replay.entity_version import FIRST_VERSION, StateVersion
-from pawl._replay.failures import Continue, cleanup_calls, failed_calls, terminal_cause
+from pawl._replay.failures import Continue, cleanup_calls, defect_classes, failed_calls, terminal_cause
 from pawl._replay.machine import Machine
 from pawl._replay.matcher import Declares, Matcher
 from pawl._replay.outbox import Ending
@@ -267,7 +267,7 @@ class Invocation:
             return machine.forward_only if ran_cleanup else machine.matcher.past()
         if isinstance(cause, Canceled) and machine.forward_only and not machine.cancellations:
             return any(r.ref == cause.ref and r.kind in KEYED for r in machine.matcher.loaded)  # Old code stopped it.
-        return cause is None or (machine.forward_only and isinstance(cause, Defect))
+        return cause is None or (machine.forward_only and isinstance(cause, tuple(defect_classes)))
 
     def _unread_failures(self) -> Iterator[str]:
         """Yields the failed calls whose errors no code has received, unless the code has given up on them."""

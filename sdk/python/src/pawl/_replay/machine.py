@@ -15,7 +15,7 @@ from pawl._replay.abandoned import AbandonedWaits
 from pawl._replay.arrivals import Arrivals
 from pawl._replay.batch import NO_SCHEDULE, Schedule
 from pawl._replay.branches import Body, Branch, CodeSampler, InlineBranch, Runnable, ThreadBranch, start_turn
-from pawl._replay.event_loop import EventLoop, TaskBranch
+from pawl._replay.event_loop import EventLoop, TaskBranch, waiting_location
 from pawl._replay.failures import (
     BRANCH_BUGS,
     CLEANUP_CALLS,
@@ -679,8 +679,14 @@ class Machine:
                 self.abandoned.release(self)
                 if self.journal.open or self.journal.results or self.arrivals.holding:
                     return None
-                self.stall("deadlock: all branches wait for each other, and no call is open")
+                self.stall("deadlock: all branches wait for each other, and no call is open" + self._deadlock_hint())
         return None if self.fault and self.pinned else self._next_to_unload()
+
+    def _deadlock_hint(self) -> str:
+        places = (waiting_location(branch) for branch in reversed(self.branches))
+        if not (place := next(filter(None, places), "")):
+            return ""
+        return f"{place}; if the awaited task or connection belongs to code outside the function, use it only in a step"
 
     def _only_delivers(self) -> bool:
         """Reports whether the run has nothing to verify, reorder or cancel, so that only a result can continue it."""

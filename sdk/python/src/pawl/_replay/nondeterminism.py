@@ -135,9 +135,10 @@ def _waiting_application() -> FrameType | None:
 
 def _is_exempt(frame: FrameType, source: Source) -> bool:
     module, name = module_of(frame), frame.f_code.co_qualname
-    if source is not Source.NETWORK and (
-        module.startswith(_DECODERS) or ("validate" in name and owner_of(frame) is not Owner.APPLICATION)
-    ):
+    # The OpenAI Agents SDK validates the arguments of a tool, which Pawl records, with a model's constructor.
+    validates = "validate" in name or (module == "pydantic.main" and module_of(frame.f_back or frame) == "agents.tool")
+    decodes = module.startswith(_DECODERS) or (validates and owner_of(frame) is not Owner.APPLICATION)
+    if decodes and source is not Source.NETWORK:
         return True
     is_wrapper = "<locals>" in name or "wrap" in name  # A tracing decorator runs ordinary function code.
     modules = f"{'' if is_wrapper else _TELEMETRY} {os.environ.get(_UNCHECKED_VARIABLE, '')}".replace(",", " ")

@@ -24,6 +24,8 @@ def reply_call(wait: Record, text: str, rejects: bool = False) -> Call:
 def call_error(record: Record) -> CallError:
     error = _error_of(record)
     error._entry = record.entry
+    call = record.future and record.future.call
+    error._decided = record.outcome != TIMED_OUT and call is not None and not call.raise_errors
     error.remaining_effects = remaining_effects(record.output)
     return error
 
@@ -31,6 +33,11 @@ def call_error(record: Record) -> CallError:
 def entry_of(error: CallError) -> int:
     """Returns the journal entry of a call's failure."""
     return error._entry
+
+
+def is_decision(error: CallError) -> bool:
+    """Reports whether a failure in a forward-only execution is terminal, and not the last error before a limit."""
+    return error._decided
 
 
 def _error_of(record: Record) -> CallError:

@@ -251,6 +251,16 @@ def last_checkpoint(type: Any = Any) -> Any:
     return decoder_of(type).decode(text) if text and not in_transaction.get() else None
 
 
+def checkpoint_text() -> str:
+    """Returns the payload of the newest checkpoint, or the empty string."""
+    return attempt()._checkpoint
+
+
+def present_checkpoint(text: str) -> None:
+    """Sets the payload that last_checkpoint decodes in this attempt, without saving it."""
+    attempt()._checkpoint = text
+
+
 class TaskLogHandler(logging.Handler):
     """A logging handler that sends the records of each step to its task, where the console and the CLI show them.
 

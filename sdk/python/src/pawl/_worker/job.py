@@ -18,6 +18,7 @@ from pawl._errors import (
     ClusterError,
     Defect,
     DefectAfterEffect,
+    Exhausted,
     Failure,
     LeaseLost,
     PayloadError,
@@ -278,6 +279,7 @@ def _failure(work_stream: WorkStream, job: Job, error: BaseException) -> Verdict
     report.terminal = isinstance(error, Terminal)
     report.code_mismatch = isinstance(error, _CodeMismatch)
     report.unusable_result = isinstance(error, _UnusableResult)
+    report.park = isinstance(error, Exhausted)
     if isinstance(error, Defect) and job.rules == RULES_0_6:
         report.terminal = report.code_mismatch = report.unusable_result = isinstance(error, DefectAfterEffect)
     if isinstance(error, RetryAfter) and error.seconds > 0:

@@ -18,9 +18,10 @@ Function code receives a tool's result as JSON data, unless the tool has a retur
 values such as decimals, dates, enums and dataclasses keep their types without one. That does not apply to a result that
 contains a set, a local class, or a `defaultdict` with a function as its factory.
 
-With `publish="live"`, a model call waits for the input guardrails, and the function gets each text as one delta. An
-output guardrail then causes a warning, or stalls a strict function. With `"checked"`, the function gets one delta for
-each word, and the next event waits for any task that its loop has started. Clients get nothing if that loop ends early.
+With `publish="live"`, a model call waits for the input guardrails, and the function gets each text as one delta. In a
+classic function, an output guardrail then causes a warning, or a stall if the function is strict. With `"checked"`, the
+function gets one delta for each word, and the next event waits for any task that its loop has started. Clients get
+nothing if that loop ends early.
 
 A Chat Completions stream without token usage counts as broken. If your endpoint never reports usage, set
 `ModelSettings(include_usage=False)`. Without a conversation, a session or a `group_id`, all runs of an execution share
@@ -30,7 +31,7 @@ The adapter refuses these features:
 
 - Computer, shell, patch and custom tools, and tools with an output schema.
 - Sandbox agents and `input_queue`.
-- Hosted, compacting and in-memory SQLite sessions.
+- Hosted, compacting and in-memory SQLite sessions. A classic function only warns about SQLAlchemy in memory.
 - A `RunState` that has no interruptions, or that was deserialized without `DurableRunner.load_state`.
 """
 

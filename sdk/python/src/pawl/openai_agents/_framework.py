@@ -1,18 +1,22 @@
-"""Finds the agent of a handoff or of a tool from Agent.as_tool.
+"""Finds the agent of a handoff, and the agent and the parameters of a tool from Agent.as_tool.
 
-The framework has no accessor for it, so this module searches the dataclass fields by type. It checks at import that
+The framework has no accessor for them, so this module searches its objects by type. It checks at import that
 the search works with the installed version.
 """
 
+import contextvars
 import copy
 import dataclasses
+import json
 import weakref
 from typing import Any, TypeVar
 
 import agents
 from agents import Agent, FunctionTool, Handoff
+from pydantic import TypeAdapter
 
 from pawl._agents.versions import incompatible
+from pawl._replay.branches import current_branch
 from pawl.openai_agents._invocation import body_of
 from pawl.openai_agents._requirements import DISTRIBUTION, TESTED
 
@@ -39,6 +43,19 @@ def copy_with_agent(item: T, agent: Agent[Any]) -> T:
     return result
 
 
+def sub_agent_arguments(tool: FunctionTool, arguments: str) -> dict[str, Any] | None:
+    """Returns the JSON data that a tool from Agent.as_tool would give its sub-agent, or None if it is invalid."""
+    cells = (cell for item in vars(tool.on_invoke_tool).values() for cell in getattr(item, "__closure__", None) or ())
+    adapter = next((cell.cell_contents for cell in cells if isinstance(cell.cell_contents, TypeAdapter)), None)
+    context = contextvars.copy_context()
+    context.run(current_branch.set, None)  # The result is recorded, so a validator need not be deterministic.
+    try:
+        assert adapter is not None
+        return dict(adapter.dump_python(context.run(adapter.validate_python, json.loads(arguments)), mode="json"))
+    except Exception:  # The tool call reports the error.
+        return None
+
+
 def _agent_fields(item: FunctionTool | Handoff[Any, Any]) -> dict[str, Agent[Any]]:
     fields = dataclasses.fields(Handoff if isinstance(item, Handoff) else FunctionTool)
     values = {field.name: getattr(item, field.name, None) for field in fields}
@@ -55,6 +72,7 @@ def check_framework() -> None:
     features = {
         "a reference from handoff() to its agent": agent_of(agents.handoff(agent)) is agent,
         "a reference from Agent.as_tool() to its agent": agent_of(agent.as_tool(None, None)) is agent,
+        "the parameters of Agent.as_tool()": bool(sub_agent_arguments(agent.as_tool(None, None), '{"input":""}')),
         "FunctionTool.__wrapped__": body_of(agents.function_tool(body)) is body,
     }
     if missing := ", ".join(name for name, present in features.items() if not present):

@@ -19,7 +19,8 @@ from agents.tool_context import ToolContext
 from pawl._agents.approved_arguments import copy_arguments
 from pawl._agents.steps import Record, in_function_code
 from pawl._agents.tool_calls import tool_calls
-from pawl._errors import PawlError
+from pawl._agents.tool_errors import declared_errors, is_refused_mcp_request, raise_terminal_of, reaches_framework
+from pawl._errors import Failure, PawlError
 from pawl._replay.branches import current_branch
 
 
@@ -32,6 +33,7 @@ class Outcome:
     output: Any = None
     error: Exception | None = None  # an error that the model must not receive
     approved: Record | None = None  # the recorded arguments, which replace the validated ones
+    input: Record | None = None  # identifies the call of a tool that runs as function code
 
 
 _outcome: contextvars.ContextVar[Outcome] = contextvars.ContextVar("pawl.tool_outcome")
@@ -43,10 +45,12 @@ class Invoker:
     def __init__(self, tool: FunctionTool, in_function: bool) -> None:
         self._tool, self._in_function = tool, in_function
 
-    async def invoke(self, context: ToolContext[Any], arguments: str, approved: Record | None) -> Outcome:
+    async def invoke(
+        self, context: ToolContext[Any], arguments: str, approved: Record | None, input: Record | None = None
+    ) -> Outcome:
         tool = self._tool
         outcome = Outcome(body_of(tool) is not None, context.tool_call_id)  # Invalid arguments never reach the body.
-        outcome.approved = approved
+        outcome.approved, outcome.input = approved, input
         _outcome.set(outcome)  # Each call has its own task.
         try:
             async with asyncio.timeout(tool.timeout_seconds) as timeout:
@@ -54,6 +58,8 @@ class Invoker:
         except TimeoutError:
             if not timeout.expired():
                 raise
+            if not self._in_function and declared_errors.get() is not None and not reaches_framework(TimeoutError()):
+                raise Failure(f"the tool has timed out after {tool.timeout_seconds:g} s", type="TimeoutError") from None
             return Outcome(failed=True, output=await self._timeout_message(context))
         except Exception:
             if outcome.error is None:
@@ -81,6 +87,11 @@ class Invoker:
         if (approved := _outcome.get().approved) is not None:
             positional, kwargs = self._schema.to_call_args(SimpleNamespace(**copy_arguments(approved)))
             args = (*args[: int(self._schema.takes_context)], *positional)
+        if (input := _outcome.get().input) is not None:
+            bound = inspect.signature(body_of(self._tool)).bind(*args, **kwargs)
+            values = dict(list(bound.arguments.items())[int(self._schema.takes_context) :])
+            bound.arguments.update(tool_calls().pin_arguments(input, values))
+            args, kwargs = bound.args, bound.kwargs
         return body_of(self._tool)(*args, **kwargs)
 
     @functools.cached_property
@@ -91,7 +102,7 @@ class Invoker:
         async def call_async(*args: Any, **kwargs: Any) -> Any:
             if self._in_function:
                 tool_calls().start(_outcome.get().call_id, self._tool.name)
-            with observe_body(suppress=True):
+            with observe_body(suppress=True), raise_terminal_of(body):
                 return await resolve(self._call_body(args, kwargs))
 
         def call_on_thread(*args: Any, **kwargs: Any) -> Any:
@@ -114,9 +125,10 @@ class Invoker:
 
 @contextlib.contextmanager
 def observe_body(suppress: bool) -> Iterator[None]:
-    """Notes whether a tool's body fails. The model must not receive Pawl's errors or the errors of function code.
+    """Notes whether a tool's body fails. With suppress, an error that the model must not get bypasses the handler.
 
-    With suppress, such an error also bypasses the tool's error handler.
+    In a forward-only function, that is any error that the tool has not declared. In a classic one, it is an error of
+    Pawl or of function code.
     """
     outcome = _outcome.get(Outcome(failed=False))
     outcome.failed = False
@@ -124,7 +136,10 @@ def observe_body(suppress: bool) -> Iterator[None]:
         yield
     except Exception as error:
         outcome.failed = True
-        if in_function_code() or isinstance(error, PawlError) or isinstance(error.__cause__, PawlError):
+        if declared_errors.get() is not None:
+            is_refused = not suppress and is_refused_mcp_request(error)
+            outcome.error = None if is_refused or reaches_framework(error) else error
+        elif in_function_code() or isinstance(error, PawlError) or isinstance(error.__cause__, PawlError):
             outcome.error = error
         if not suppress or outcome.error is None:
             raise

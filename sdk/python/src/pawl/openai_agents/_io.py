@@ -8,7 +8,17 @@ from typing import Any
 import agents
 
 from pawl._agents.records import format_object, parse_object, parse_output
-from pawl._agents.steps import AgentSteps, Record, Unsupported, call_step, mcp_metadata
+from pawl._agents.steps import (
+    AgentSteps,
+    Record,
+    Unsupported,
+    call_step,
+    context_lock,
+    is_forward_only,
+    mcp_metadata,
+    refuse_in_forward_only,
+    snapshot_context,
+)
 from pawl._payload import MASKED_KEY
 from pawl._replay.invocation import current_invocation
 from pawl._worker.attempt import checkpoint, flush_async, last_checkpoint
@@ -19,11 +29,23 @@ from pawl.openai_agents._mcp_keys import accepts_metadata
 SessionReads = dict[tuple[str, int | None], list[Any]]  # the last result of get_items, by session id and limit
 
 
-async def _call(steps: AgentSteps, work: Callable[[], Awaitable[Any]], **input: Any) -> Any:
-    async def closure() -> Record:
-        return {"output": await work()}
+async def _call(steps: AgentSteps, work: Callable[[Any], Awaitable[Any]], wrapper: Any = None, **input: Any) -> Any:
+    """Calls work in a step, and passes it the RunContextWrapper. A forward-only function records its context."""
+    context = wrapper.context if wrapper is not None and is_forward_only() else None
 
-    return (await call_step(steps.io, closure, input))["output"]
+    async def closure() -> Record:
+        if context is None:
+            return {"output": await work(wrapper)}
+        own = copy.copy(wrapper)
+        own.context = snapshot.for_attempt()
+        output = await work(own)
+        return {"output": output, **({"context": changes} if (changes := snapshot.changes(own.context)) else {})}
+
+    async with context_lock(context):
+        snapshot = snapshot_context(steps, context, input["operation"])
+        record = await call_step(steps.io, closure, input)
+        snapshot.apply(record.get("context", {}))
+    return record["output"]
 
 
 class DurableServer:
@@ -49,12 +71,12 @@ class DurableServer:
 
         previous = self._listed
 
-        async def fetch() -> list[Record] | None:
-            tools = await self._server.list_tools(run_context, agent)
+        async def fetch(wrapper: Any) -> list[Record] | None:
+            tools = await self._server.list_tools(wrapper, agent)
             listed = [tool.model_dump(mode="json", by_alias=True, exclude_unset=True) for tool in tools]
             return None if listed == previous else listed  # The framework asks again in every turn.
 
-        listed = await _call(self._steps, fetch, operation="list_tools")
+        listed = await _call(self._steps, fetch, run_context, operation="list_tools")
         self._listed = previous if listed is None else listed
         return [Tool.model_validate(tool) for tool in self._listed or ()]
 
@@ -111,6 +133,11 @@ class DurableSession:
         if str(getattr(session, "db_path", None)) in (":memory:", ""):
             advice = "a restart would lose it, so use pawl.openai_agents.MemorySession or a shared database"
             raise Unsupported(f"an in-memory {type(session).__name__}", advice)
+        if _is_in_memory(getattr(getattr(session, "engine", None), "url", None)):
+            refuse_in_forward_only(
+                f"a restart would lose the {type(session).__name__} on an in-memory SQLite database; "
+                "use pawl.openai_agents.MemorySession or a shared database"
+            )
         self._steps, self._session, self.session_id = steps, session, session.session_id
         self._reads = reads
         self.session_settings = getattr(session, "session_settings", None)
@@ -119,18 +146,18 @@ class DurableSession:
         """Records only the items that the function's previous read did not return."""
         previous = self._reads.get((self.session_id, limit), [])
 
-        async def read() -> Record:
+        async def read(wrapper: Any) -> Record:
             items = await self._invoke("get_items", wrapper, limit)
             kept = _overlap(previous, items)
             return {"kept": kept, "items": _encode_items(items[kept:])}
 
-        change = await _call(self._steps, read, operation="get_items", session=self.session_id, limit=limit)
+        change = await self._step("get_items", read, wrapper, limit=limit)
         items = previous[len(previous) - change["kept"] :] + _decode_items(change["items"])
         self._reads[self.session_id, limit] = items
         return copy.deepcopy(items)  # An input filter may change them.
 
     async def add_items(self, items: list[Any], *, wrapper: Any = None) -> None:
-        async def add() -> None:
+        async def add(wrapper: Any) -> None:
             if last_checkpoint() and await self._invoke("get_items", wrapper, len(items)) == items:
                 return  # An earlier attempt has stored the items, but has not reported that.
             checkpoint(True)
@@ -138,26 +165,35 @@ class DurableSession:
             await self._invoke("add_items", wrapper, items)
 
         if items:
-            await self._step("add_items", add)
+            await self._step("add_items", add, wrapper)
 
     async def pop_item(self, *, wrapper: Any = None) -> Any:
-        async def pop() -> list[Record]:
+        async def pop(wrapper: Any) -> list[Record]:
             item = await self._invoke("pop_item", wrapper)
             return _encode_items([] if item is None else [item])
 
-        return next(iter(_decode_items(await self._step("pop_item", pop))), None)
+        return next(iter(_decode_items(await self._step("pop_item", pop, wrapper))), None)
 
     async def clear_session(self, *, wrapper: Any = None) -> None:
-        await self._step("clear_session", lambda: self._invoke("clear_session", wrapper))
+        await self._step("clear_session", lambda own: self._invoke("clear_session", own), wrapper)
 
-    async def _step(self, operation: str, work: Callable[[], Awaitable[Any]]) -> Any:
-        return await _call(self._steps, work, operation=operation, session=self.session_id)
+    async def _step(self, operation: str, work: Callable[[Any], Awaitable[Any]], wrapper: Any, **input: Any) -> Any:
+        takes_context = "wrapper" in inspect.signature(getattr(self._session, operation)).parameters
+        input = {"operation": operation, "session": self.session_id, **input}
+        return await _call(self._steps, work, wrapper if takes_context else None, **input)
 
     async def _invoke(self, operation: str, wrapper: Any, *args: Any) -> Any:
         method = getattr(self._session, operation)
         return await method(
             *args, **({"wrapper": wrapper} if "wrapper" in inspect.signature(method).parameters else {})
         )
+
+
+def _is_in_memory(url: Any) -> bool:
+    """Reports whether a value is SQLAlchemy's URL of an in-memory SQLite database."""
+    if not str(getattr(url, "drivername", "")).startswith("sqlite"):
+        return False
+    return not url.database or ":memory:" in url.database or url.query.get("mode") == "memory"
 
 
 def _encode_items(items: list[Record]) -> list[Record]:

@@ -3,11 +3,9 @@
 import contextlib
 import contextvars
 import itertools
-import time
 from collections import Counter
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from dataclasses import replace
-from email.utils import parsedate_to_datetime
 from typing import Any
 
 import agents
@@ -17,6 +15,7 @@ from openai.types import responses
 from openai.types.responses import Response
 from pydantic import TypeAdapter
 
+from pawl._agents.provider_errors import raise_http_failures
 from pawl._agents.records import check_skipped_tools, prompt_hash
 from pawl._agents.runs import call_model, current_run
 from pawl._agents.steps import (
@@ -24,7 +23,6 @@ from pawl._agents.steps import (
     Record,
     emit_delta,
     in_function_code,
-    step_failure,
     stop_if_cancel_requested,
     usage_record,
 )
@@ -263,26 +261,12 @@ async def _consume(stream: Any, live: bool) -> Record:
 @contextlib.contextmanager
 def _convert_errors() -> Iterator[None]:
     try:
-        yield
+        with raise_http_failures():
+            yield
     except agents.ModelRefusalError as error:
         raise Terminal(error.refusal, type="ModelRefusalError") from None
     except agents.UserError as error:
         raise Defect(error.message, type="UserError") from None
-    except Exception as error:
-        if not isinstance(status := getattr(error, "status_code", None), int):
-            raise
-        delay = _retry_after(getattr(getattr(error, "response", None), "headers", {}))
-        raise step_failure(error, type(error).__name__, {"status": status}, delay, terminal=False) from None
-
-
-def _retry_after(headers: Mapping[str, str]) -> float | None:
-    with contextlib.suppress(KeyError, ValueError):
-        return float(headers["retry-after-ms"]) / 1000
-    with contextlib.suppress(KeyError, ValueError):
-        return float(headers["retry-after"])
-    with contextlib.suppress(KeyError, ValueError):
-        return max(parsedate_to_datetime(headers["retry-after"]).timestamp() - time.time(), 0)
-    return None
 
 
 def _new_prompts(items: Any) -> list[Record]:

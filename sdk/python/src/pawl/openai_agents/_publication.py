@@ -4,15 +4,15 @@ import asyncio
 import contextvars
 import copy
 from collections.abc import Iterable
-from typing import Any, Literal, get_args
+from typing import Any
 
 import agents
 from agents import InputGuardrail, InputGuardrailResult
 
-from pawl._agents.steps import AgentSteps, publish
+from pawl._agents.publication import Mode, publish, text_of
+from pawl._agents.runs import AgentRun
+from pawl._agents.steps import is_forward_only
 from pawl._calls import since
-
-Mode = Literal["live", "checked", "off"]
 
 
 class Publication:
@@ -45,21 +45,17 @@ class Publication:
         if self._error is not None or not self._pending:
             self._decided.set()
 
-    async def release(self, steps: AgentSteps) -> None:
-        """Publishes the withheld text."""
+    async def release(self, run: AgentRun, output: Any) -> None:
+        """Publishes the withheld text. A forward-only function publishes only the output, which guardrails check."""
+        if self.mode == "checked" and is_forward_only():
+            self.mode, self.withheld = "off", [(run.last_ref, [("text", text)])] if (text := text_of(output)) else []
         while self.withheld:
-            await publish(steps, *self.withheld.pop(0))
+            await publish(run.steps, *self.withheld.pop(0))
 
 
 current_publication: contextvars.ContextVar[Publication | None] = contextvars.ContextVar(
     "pawl.publication", default=None
 )
-
-
-def check_mode(mode: Mode | None) -> Mode | None:
-    if mode is not None and mode not in get_args(Mode):
-        raise ValueError(f"publish is {mode!r}; the allowed values are {', '.join(get_args(Mode))}")
-    return mode
 
 
 def observed_guardrail(original: InputGuardrail[Any]) -> InputGuardrail[Any]:

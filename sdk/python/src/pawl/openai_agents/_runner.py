@@ -6,6 +6,7 @@ from typing import Any, overload
 import agents
 from agents import Agent, Runner, RunResult, RunResultStreaming, RunState
 
+from pawl._agents.publication import Mode, check_mode
 from pawl._agents.runs import current_run
 from pawl._agents.steps import (
     AgentSteps,
@@ -18,7 +19,6 @@ from pawl._calls import invocation_of
 from pawl._inline import InlineStep
 from pawl._targets import late_declarations
 from pawl.openai_agents._copies import check_agent, reachable
-from pawl.openai_agents._publication import Mode, check_mode
 from pawl.openai_agents._runs import Runs
 from pawl.openai_agents._tools import needs_step
 
@@ -111,9 +111,10 @@ class DurableRunner:
 
         Args:
             *args: As in `run`.
-            publish: "live" publishes tokens as they arrive. "checked" publishes the text after the guardrails have
-                passed and the function has read all events. "off" publishes nothing, and is the default inside
-                another run. Elsewhere, a strict function must set it, and other functions use "live" with a warning.
+            publish: "live" publishes the model's raw text as it arrives. "checked" publishes the final output after
+                the guardrails have passed and the function has read all events; a classic function also publishes the
+                text of earlier turns. "off" publishes nothing, and is the default inside another run. Elsewhere, a
+                forward-only or strict function must set it, and other functions use "live" with a warning.
             **options: The keyword arguments of `agents.Runner.run_streamed`.
         """
         mode = check_mode(publish)

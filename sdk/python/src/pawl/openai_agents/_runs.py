@@ -3,8 +3,8 @@
 import asyncio
 import contextlib
 import functools
-import sys
-from collections.abc import AsyncIterator, Awaitable, Iterator
+import json
+from collections.abc import AsyncIterator, Iterator
 from dataclasses import replace
 from typing import Any
 
@@ -12,24 +12,27 @@ import agents
 from agents import Agent, FunctionTool, RunConfig, RunResult, RunResultStreaming, RunState
 from agents.tool_context import ToolContext
 
+from pawl._agents.approved_arguments import refuse_changed_arguments
+from pawl._agents.publication import Mode, refuse_undeclared_stream
 from pawl._agents.records import parse_object, start_function_tool
 from pawl._agents.runs import AgentRun
-from pawl._agents.steps import AgentSteps, Record, Unsupported, tool_scope, warn_or_refuse
+from pawl._agents.steps import AgentSteps, Record, Unsupported, is_forward_only, tool_scope, warn_or_refuse
 from pawl._agents.tool_calls import tool_calls
 from pawl._calls import invocation_of, replaying
 from pawl._errors import PawlError
 from pawl._in_function import terminal_errors
 from pawl._replay.branches import current_branch
 from pawl._replay.event_loop import TaskBranch
-from pawl._replay.failures import terminal_classes
+from pawl._replay.failures import defect_classes, terminal_classes
 from pawl._replay.future import enter
 from pawl.openai_agents._copies import AgentCopies, output_guardrails
 from pawl.openai_agents._events import DELTAS
+from pawl.openai_agents._framework import sub_agent_arguments
 from pawl.openai_agents._hooks import check_hooks
 from pawl.openai_agents._io import SessionReads, durable_session
 from pawl.openai_agents._model import DurableProvider, ModelCalls
 from pawl.openai_agents._nested import intercept
-from pawl.openai_agents._publication import Mode, Publication, current_publication, observed_guardrail
+from pawl.openai_agents._publication import Publication, current_publication, observed_guardrail
 from pawl.openai_agents._settings import cache_key, current_cache_key
 from pawl.openai_agents._tools import validated_arguments
 
@@ -45,6 +48,7 @@ _RUN_ERRORS = (
     agents.ToolOutputGuardrailTripwireTriggered,
 )
 terminal_errors(*_RUN_ERRORS)
+defect_classes.update((agents.ModelBehaviorError, agents.ModelTimeoutError, agents.ToolTimeoutError))
 
 
 class Runs:
@@ -71,7 +75,7 @@ class Runs:
         run, publication = self._new_run(options), _publication(agent, input, options["run_config"], mode)
         with _activate(run, publication, options):
             result: RunResultStreaming = runner.run_streamed(agent, input, **options)
-        stream = _Stream(self._steps, run, publication, result)
+        stream = _Stream(run, publication, result)
         vars(result).update(stream_events=stream.events, cancel=stream.cancel)
         return result
 
@@ -111,12 +115,30 @@ class Runs:
             with tool_scope(), intercept(sub_agent := _SubAgent(self)):
                 tool_calls().start(context.tool_call_id, tool.name)
                 await start_function_tool(self._steps, input)
-                output = await tool.on_invoke_tool(context, arguments)
+                output = await tool.on_invoke_tool(context, _recorded_arguments(tool, input, arguments))
                 if sub_agent.error is not None:
                     raise sub_agent.error
                 return output
 
+        vars(invoke)["validate"] = functools.partial(sub_agent_arguments, tool)
         return invoke
+
+
+def _recorded_arguments(tool: FunctionTool, input: Record, arguments: str) -> str:
+    """Returns the JSON text that gives a sub-agent the values with which its call was approved or has first started.
+
+    The framework validates that text, and has no hook for the validated values.
+    """
+    if (current := sub_agent_arguments(tool, arguments)) is None:
+        return arguments
+    approved = tool_calls().arguments.restore(input, lambda: current)
+    wanted = tool_calls().pin_arguments(input, approved or current)
+    for text in (arguments, json.dumps(wanted | json.loads(arguments or "{}")), json.dumps(wanted)):
+        if sub_agent_arguments(tool, text) == wanted:
+            return text
+    if approved is not None or wanted != current or is_forward_only():
+        refuse_changed_arguments(f"call {input['id']}", input, "its validators do not return the recorded values")
+    return arguments
 
 
 class _SubAgent:
@@ -166,8 +188,8 @@ def _detach_call(options: Record) -> Record:
 class _Stream:
     """Replaces the methods of a streamed result, to record the run's end and to publish its withheld text."""
 
-    def __init__(self, steps: AgentSteps, run: AgentRun, publication: Publication, result: RunResultStreaming) -> None:
-        self._steps, self._run, self._publication, self._result = steps, run, publication, result
+    def __init__(self, run: AgentRun, publication: Publication, result: RunResultStreaming) -> None:
+        self._run, self._publication, self._result = run, publication, result
         self._events, self._cancel = result.stream_events, result.cancel
         self._canceled = self._abandoned = False
         self._machine, self._task = enter("DurableRunner").machine, result.run_loop_task
@@ -180,7 +202,7 @@ class _Stream:
     async def events(self) -> AsyncIterator[agents.StreamEvent]:
         source, self._abandoned = self._events(), False
         with _record_failure(self._run):
-            while (event := await _next_event(source)) is not None:
+            while (event := await anext(source, None)) is not None:
                 is_delta = event.type == "raw_response_event" and event.data.type in DELTAS
                 earlier = _child_tasks() if is_delta and self._publication.withheld else None
                 try:
@@ -195,7 +217,7 @@ class _Stream:
         if not self._canceled or self._result.final_output is not None or self._result.interruptions:
             _record_end(self._run, self._result)
         if not self._canceled:
-            await self._publication.release(self._steps)
+            await self._publication.release(self._run, self._result.final_output)
 
     def _watch(self) -> None:
         """Records the end when the run's task finishes, because the function may stop reading the events."""
@@ -213,25 +235,6 @@ class _Stream:
             self._run.fail(error or agents.AgentsException("the run has ended without an output"))
 
 
-def _next_event(source: AsyncIterator[agents.StreamEvent]) -> Awaitable[agents.StreamEvent | None]:
-    """Advances the framework's generator, and sets the finalizer that runs if the reader leaves its loop early.
-
-    The generator's cleanup awaits the run. Without a finalizer, Python would print an error for that in every replay.
-    """
-    hooks = sys.get_asyncgen_hooks()
-    sys.set_asyncgen_hooks(None, _start_cleanup)
-    try:
-        return anext(source, None)
-    finally:
-        sys.set_asyncgen_hooks(*hooks)
-
-
-def _start_cleanup(generator: Any) -> None:
-    """Runs the cleanup until its first wait. That unregisters the reader, so the run continues without it."""
-    with contextlib.suppress(StopIteration, RuntimeError, asyncio.CancelledError):  # The function may be unloaded.
-        generator.aclose().send(None)
-
-
 def _child_tasks() -> list[asyncio.Task[Any]]:
     branches = (promise.branch for promise in enter("DurableRunner").owned)
     return [branch.task for branch in branches if isinstance(branch, TaskBranch) and branch.task is not None]
@@ -240,7 +243,10 @@ def _child_tasks() -> list[asyncio.Task[Any]]:
 def _publication(agent: Agent[Any], input: Any, config: RunConfig, mode: Mode | None) -> Publication:
     """Returns the publication of a streamed run. It reports live text that a guardrail could not stop."""
     advice = 'pass publish="checked" to publish the text after the checks'
-    if mode in (None, "live") and (guardrails := output_guardrails(agent) + (config.output_guardrails or [])):
+    if is_forward_only():
+        if mode is None:
+            refuse_undeclared_stream(agent.name, "DurableRunner or run_streamed")
+    elif mode in (None, "live") and (guardrails := output_guardrails(agent) + (config.output_guardrails or [])):
         warn_or_refuse(f"live tokens ahead of the output guardrail {guardrails[0].get_name()}", advice)
     elif mode is None:
         feature = "run_streamed without the publish option (a guardrail that reads the events cannot stop live tokens)"

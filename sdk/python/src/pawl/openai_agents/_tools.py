@@ -5,9 +5,10 @@ import copy
 import functools
 import json
 import typing
+from collections import Counter
 from collections.abc import Callable
 from dataclasses import replace
-from typing import Any
+from typing import Any, cast
 
 import agents
 from agents import FunctionTool, RunConfig, RunContextWrapper, Usage
@@ -18,24 +19,30 @@ from pydantic import BaseModel, PydanticUserError
 from pawl._agents.context import ContextSnapshot
 from pawl._agents.exact_types import apply_tags, find_tags
 from pawl._agents.object_details import parts_of
-from pawl._agents.records import check_tool_result, format_object, parse_object, start_function_tool, tool_record
-from pawl._agents.runs import charge_delegated
+from pawl._agents.records import (
+    parse_object,
+    recorded_text,
+    start_function_tool,
+    text_record,
+    tool_record,
+)
 from pawl._agents.shared_data import SCALARS
 from pawl._agents.steps import (
     AgentSteps,
     Record,
     Unsupported,
-    call_step,
     context_lock,
+    is_forward_only,
     runs_in_function,
     snapshot_context,
     stop_if_cancel_requested,
     tool_scope,
-    usage_record,
 )
 from pawl._agents.tool_calls import tool_calls
-from pawl._context import current_tool
+from pawl._agents.tool_errors import declared_errors, error_record, reaches_framework, restore_error
+from pawl._agents.tool_step import call_tool_step
 from pawl._errors import PayloadError
+from pawl._in_function import declared_errors_of
 from pawl._payload import MASKED_KEY, MASKED_VALUE, Decoder, decoder_of, to_json
 from pawl._replay.future import enter
 from pawl._targets import Target
@@ -85,8 +92,8 @@ def validated_arguments(call: agents.ToolApprovalItem) -> Record | None:
     """Returns the arguments that an interrupted call would pass to its tool, or None if they are unknown."""
     for tool in reversed(call.agent.tools):
         if isinstance(tool, FunctionTool) and tool.qualified_name == call.qualified_name:
-            durable = getattr(tool.on_invoke_tool, "__self__", None)
-            return durable.validate(call.arguments or "") if isinstance(durable, _DurableTool) else None
+            validate = getattr(getattr(tool.on_invoke_tool, "__self__", tool.on_invoke_tool), "validate", None)
+            return None if validate is None else cast(Record | None, validate(call.arguments or ""))
     return None
 
 
@@ -123,27 +130,27 @@ class _DurableTool:
             if not self._in_function or body_of(self._original) is None:  # Otherwise validation comes first.
                 tool_calls().start(context.tool_call_id, name)
             approved = tool_calls().arguments.restore(input, lambda: self.validate(arguments))
+            declared = declared_errors_of(self._original, body_of(self._original))
             if self._in_function:
                 await start_function_tool(self._steps, input)
-                return (await self._invoker.invoke(context, arguments, approved)).output
+                declared_errors.set(declared if is_forward_only() else None)  # Each call has its own task.
+                return (await self._invoker.invoke(context, arguments, approved, input)).output
             async with context_lock(context.context if self._takes_context else None):
-                snapshot, strict = snapshot_context(context.context, name), enter("an agent").machine.strict
-                closure = functools.partial(self._attempt, context, arguments, approved, snapshot, strict)
-                record = await call_step(self._steps.tool(name), closure, input)
-                check_tool_result(name, record)
+                snapshot = snapshot_context(self._steps, context.context, name)
+                strict = enter("an agent").machine.strict
+                attempt = functools.partial(self._attempt, context, arguments, approved, snapshot, strict)
+                record = await call_tool_step(self._steps, input, declared, attempt)
                 snapshot.apply(record.get("context", {}))
-            charge_delegated(self._steps, record)
             if "runUsage" in record:
                 context.usage.add(USAGE.validate_python(record["runUsage"]))
+            if "error" in record:
+                raise restore_error(record, name)
             return apply_tags(self._decode(record), record.get("exactTypes"), name)
 
     def _decode(self, record: Record) -> Any:
-        if record.get("jsonText"):
-            original = record.get(MASKED_KEY)  # A recording has a placeholder instead.
-            return original["output"] if isinstance(original, dict) else _map_text(record["output"], format_object)
         if record.get("typed"):
             return self._result_decoder().exact(json.dumps(record["output"]))
-        return record["modelError"] if "modelError" in record else record["output"]
+        return record["modelError"] if "modelError" in record else recorded_text(record)
 
     async def _attempt(
         self,
@@ -152,32 +159,33 @@ class _DurableTool:
         approved: Record | None,
         snapshot: ContextSnapshot,
         strict: bool,
+        tokens: Counter[str],
     ) -> Record:
         own = copy.copy(context)
         own.context, own.usage = snapshot.for_attempt(), Usage()
         own.run_config = context.run_config and _nested_config(context.run_config)
-        current_tool.set(self._original.name)
         intercept_mcp_calls()
-        with intercept(meter := TokenMeter()):
-            outcome = await self._invoker.invoke(own, arguments, approved)
-        return tool_record(self._original.name, lambda: self._record(outcome, own, snapshot, meter.usage(), strict))
+        failure, meter = None, TokenMeter()
+        try:
+            with intercept(meter):
+                outcome = await self._invoker.invoke(own, arguments, approved)
+        except Exception as error:
+            if not reaches_framework(error):
+                raise
+            failure = error_record(error)
+        finally:
+            # A tool that reports its usage includes the metered runs, so the sum would count them twice.
+            used = max(own.usage, meter.usage(), key=lambda usage: usage.input_tokens + usage.output_tokens)
+            tokens.update(input=used.input_tokens, output=used.output_tokens)
+        name = self._original.name
+        return tool_record(name, lambda: (failure or self._record(outcome, strict)) | _changes(own, snapshot))
 
-    def _record(
-        self, outcome: Outcome, own: ToolContext[Any], snapshot: ContextSnapshot, metered: Usage, strict: bool
-    ) -> Record:
+    def _record(self, outcome: Outcome, strict: bool) -> Record:
         record = {"modelError": outcome.output} if outcome.failed else self._encode(outcome.output)
         if strict:  # Other functions may rely on the plain JSON data that Pawl 0.4 returned.
             with contextlib.suppress(RecursionError):  # A private attribute may refer to its parent.
                 if (tags := find_tags(outcome.output, self._decode(record))) and not _has_set(outcome.output):
                     record["exactTypes"] = tags
-        if changes := snapshot.changes(own.context):
-            record["context"] = changes
-        # A tool that reports its usage includes the metered runs, so the sum would count them twice.
-        used = max(own.usage, metered, key=lambda usage: usage.input_tokens + usage.output_tokens)
-        if tokens := usage_record(used.input_tokens, used.output_tokens):
-            record["delegatedUsage"] = tokens
-        if own.usage != Usage():
-            record["runUsage"] = USAGE.dump_python(own.usage, mode="json")
         return record
 
     def _encode(self, output: Any) -> Record:
@@ -188,7 +196,7 @@ class _DurableTool:
             return {"output": output}
         with contextlib.suppress(Exception):  # A serializer, a validator or a comparison may raise anything.
             if (plain := json.loads(text := to_json(output))) == output:
-                return _plain_record(plain)
+                return text_record(plain)
             if self._result_decoder().exact(text) == output and not isinstance(output, set | frozenset):
                 return {"output": plain, "typed": True}
             if isinstance(plain, dict | list) and type(output).__str__ in _DEFAULT_STR:
@@ -206,6 +214,11 @@ class _DurableTool:
             return decoder_of(typing.get_type_hints(body_of(self._original))["return"])
         except (KeyError, NameError, TypeError, PydanticUserError):
             return decoder_of(Any)
+
+
+def _changes(own: ToolContext[Any], snapshot: ContextSnapshot) -> Record:
+    record = {"context": changes} if (changes := snapshot.changes(own.context)) else {}
+    return record if own.usage == Usage() else record | {"runUsage": USAGE.dump_python(own.usage, mode="json")}
 
 
 def _has_set(value: Any) -> bool:
@@ -232,27 +245,6 @@ def _plain_rows(value: Any) -> Any:
         return json.loads(to_json(value))
     except PayloadError:
         return str(value)
-
-
-def _plain_record(output: Any) -> Record:
-    """Stores JSON text, such as an MCP result, as objects. A masked copy preserves any whitespace for the model."""
-
-    def parse(text: Any) -> Any:
-        return value if isinstance(value := parse_object(text), dict) and MASKED_KEY not in value else text
-
-    if (parsed := _map_text(output, parse)) == output:
-        return {"output": output}
-    original = {} if _map_text(parsed, format_object) == output else {MASKED_KEY: {"output": output}}
-    return {"output": parsed, "jsonText": True, **original}
-
-
-def _map_text(output: Any, convert: Callable[[Any], Any]) -> Any:
-    """Converts a result, or the text in each of its content parts."""
-    if isinstance(output, list):
-        return [_map_text(item, convert) for item in output]
-    if isinstance(output, dict) and output.get("type") == "text" and "text" in output:
-        return {**output, "text": convert(output["text"])}
-    return convert(output)
 
 
 def _nested_config(config: RunConfig) -> RunConfig:

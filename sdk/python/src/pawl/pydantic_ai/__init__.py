@@ -6,6 +6,9 @@ The function must be async def, so replace `run_sync` with `await agent.run`. Ou
 output functions run in every replay, so put their effects into steps. If a tool has `pawl.in_function`, the model
 receives only the framework's own exceptions, such as `ModelRetry`.
 
+The resume token of `HandleDeferredToolCalls` or `AskUser` is a callback URL. Instead of `resolve_external_event`, post
+the payload to it, as in `{"approvals": {"CALL_ID": true}}`. The handler runs in a step, so it must not change ctx.
+
 Pass toolsets to the `Agent` constructor instead of using `@agent.toolset`. MCP servers connect inside steps, so omit
 `async with agent`. Each `MCPToolset` needs an id, as in `MCPToolset(url, id="billing")`.
 

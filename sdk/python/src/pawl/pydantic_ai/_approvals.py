@@ -24,6 +24,8 @@ class ApprovalRecorder(AbstractCapability[Any]):
 
     async def handle_deferred_tool_calls(self, ctx: RunContext[Any], *, requests: DeferredToolRequests) -> None:
         if in_function_code():
+            pending = {"approvals": requests.approvals, "calls": requests.calls}
+            active_run.get().deferred_calls = {name: [c.tool_call_id for c in calls] for name, calls in pending.items()}
             for call in requests.approvals:
                 validated = functools.partial(active_run.get().validated_arguments.get, call.tool_call_id)
                 tool_calls().require_approval(tool_input(call), validated)

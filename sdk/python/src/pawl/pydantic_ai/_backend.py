@@ -1,15 +1,17 @@
 """Runs the framework's durable operations as inline steps, and defines their records."""
 
-import asyncio
+import contextlib
 import contextvars
 import copy
 import functools
 import itertools
-import sys
-from collections.abc import Awaitable, Callable, Coroutine
+import re
+from collections import Counter
+from collections.abc import Callable, Coroutine
 from dataclasses import dataclass, replace
 from typing import Any, Literal
 
+from pydantic import ValidationError
 from pydantic_ai import RunContext, Tool
 from pydantic_ai.durable_exec import (
     JSON_CODEC,
@@ -20,8 +22,8 @@ from pydantic_ai.durable_exec import (
     ModelRequestParams,
     ParameterTransports,
     ToolsetCallToolId,
-    durable_unit_scope,
 )
+from pydantic_ai.exceptions import ContentFilterError, UsageLimitExceeded
 from pydantic_ai.messages import (
     ModelMessage,
     ModelRequest,
@@ -37,7 +39,6 @@ from pydantic_ai.usage import RunUsage
 
 from pawl._agents.records import (
     check_skipped_tools,
-    check_tool_result,
     format_object,
     has_finished_step,
     parse_object,
@@ -47,28 +48,28 @@ from pawl._agents.records import (
     start_function_tool,
     tool_record,
 )
-from pawl._agents.runs import call_model, charge_delegated
+from pawl._agents.runs import call_model
 from pawl._agents.steps import (
     AgentSteps,
     Record,
     call_step,
-    context_lock,
     in_function_code,
     runs_in_function,
-    snapshot_context,
     usage_record,
 )
 from pawl._agents.tool_calls import tool_calls
-from pawl._context import current_tool
-from pawl._errors import StepFailed
-from pawl._in_function import raise_if_canceled
+from pawl._agents.tool_errors import declared_errors, error_record, reaches_framework, restore_error
+from pawl._agents.tool_step import call_tool_step, receive_tool_record
+from pawl._errors import Failure
+from pawl._in_function import declared_errors_of, raise_if_canceled
 from pawl._payload import MASKED_KEY
 from pawl._replay.future import enter
 from pawl._worker.attempt import attempt
 from pawl.pydantic_ai._delegation import intercept_mcp_calls, step_usage
-from pawl.pydantic_ai._failures import from_failure, to_failure
+from pawl.pydantic_ai._failures import restore_errors, step_closure
 from pawl.pydantic_ai._results import restore_types, result_types
 from pawl.pydantic_ai._runs import active_run
+from pawl.pydantic_ai._step_context import StepContext, lock_of, shared_with_step
 from pawl.pydantic_ai._stream import StepStream
 
 current_call: contextvars.ContextVar[ToolCallPart] = contextvars.ContextVar("pawl.tool_call")
@@ -76,6 +77,8 @@ step_stream: contextvars.ContextVar[StepStream] = contextvars.ContextVar("pawl.s
 
 Operation = DurableOperation[Any, Any, Any]
 _RECORD_KEYS = {"result": "output", "message": "modelError"}  # Pawl's names for the members of a tool's result
+_TIMEOUT = re.compile(r"Timed out after \S+ seconds\.")  # the ModelRetry with which the framework ends a slow tool
+_RUN_DECISIONS = (UsageLimitExceeded, ContentFilterError)  # The framework gets them from a sub-agent in any tool.
 _FRAMEWORK_KEYS = {ours: theirs for theirs, ours in _RECORD_KEYS.items()}
 
 
@@ -109,8 +112,8 @@ class _BoundOperation:
 class Backend(DurableOperationBackend[Record]):
     parameter_transports = _Transports()
 
-    def __init__(self, steps: AgentSteps, record_prompts: bool) -> None:
-        self.steps, self._record_prompts = steps, record_prompts
+    def __init__(self, steps: AgentSteps, record_prompts: bool, has_event_handler: bool = False) -> None:
+        self.steps, self._record_prompts, self._has_event_handler = steps, record_prompts, has_event_handler
         self.toolsets: dict[str | None, FunctionToolset[Any]] = {}
 
     def bind(self, operation: Operation) -> _BoundOperation:
@@ -137,12 +140,18 @@ class Backend(DurableOperationBackend[Record]):
         """Stalls the function if the framework has rejected a recorded tool call of the last response."""
         check_skipped_tools(self.steps, map(tool_input, _last_calls(messages)))
 
-    async def start_tool(self, call: ToolCallPart) -> None:
-        """Checks a tool call against the records before the tool runs."""
+    async def start_tool(self, call: ToolCallPart, arguments: Record) -> Record:
+        """Checks a tool call against the records before the tool runs, and returns the arguments for the tool."""
         tool_calls().start(call.tool_call_id, call.tool_name)
-        sources = [item.tools[call.tool_name] for item in self.toolsets.values() if call.tool_name in item.tools]
+        sources = self.sources_of(call)
         if sources and all(map(_is_function_code, sources)) and not has_finished_step(tool_input(call)):
             await start_function_tool(self.steps, tool_input(call))
+            return tool_calls().pin_arguments(tool_input(call), arguments)
+        return arguments
+
+    def sources_of(self, call: ToolCallPart) -> list[Tool[Any]]:
+        """Returns the declared tools with the name that the model has called."""
+        return [item.tools[call.tool_name] for item in self.toolsets.values() if call.tool_name in item.tools]
 
     def _source(self, operation: Operation, tool: object | None, name: str) -> Tool[Any] | None:
         """Returns the declaration of a tool, or None if the tool was found at run time."""
@@ -150,6 +159,16 @@ class Backend(DurableOperationBackend[Record]):
         return None if toolset is None else toolset.tools.get(getattr(tool, "original_name", None) or name)
 
     async def _call_model(self, operation: Operation, params: ModelRequestParams) -> object:
+        assert isinstance(operation.operation_id, ModelRequestId)
+        active_run.get().stream.check(operation.operation_id.streaming)
+        if not self._has_event_handler:
+            return await self._call_model_step(operation, params, None)
+        async with shared_with_step(self.steps, params.run_context, "event_stream_handler") as context:
+            return await self._call_model_step(operation, params, context)
+
+    async def _call_model_step(
+        self, operation: Operation, params: ModelRequestParams, context: StepContext | None
+    ) -> object:
         assert isinstance(operation.operation_id, ModelRequestId)
         input: Record = {"model": operation.operation_id.model_name, "turn": params.run_context.run_step}
         input[MASKED_KEY] = prompt_hash(item["text"] for item in _prompts(params.messages) if item["role"] == "user")
@@ -162,18 +181,21 @@ class Backend(DurableOperationBackend[Record]):
 
         async def body() -> Record:
             step_stream.set(stream := StepStream(run.stream.emits))
-            result = await operation.handler(replace(params, model_settings=settings))
+            own = context.for_attempt() if context else params.run_context
+            with context.warn_of_lost_changes() if context else contextlib.nullcontext():
+                result = await operation.handler(replace(params, model_settings=settings, run_context=own))
             payload: Any = operation.result_codec.dump(result)
             record = payload if "response" in payload else {"response": payload}  # A stream adds its output mode.
             usage = (result.response if "response" in payload else result).usage
             structured = params.model_request_parameters.output_object is not None
             _convert_json(record["response"], parse_object, parse_output if structured else None)
-            if streaming and run.stream.withholds:
-                record["withheld"] = stream.outline if run.stream.transforms else []
+            record |= run.stream.withheld(stream, streaming) | (context.changes(own) if context else {})
             return {**record, **skipped, "usage": usage_record(usage.input_tokens, usage.output_tokens)}
 
         instructions = "" if run.last_ref else _instructions(params.messages)
-        record = await _restore_errors(call_model(self.steps, _closure(body), input, instructions), input["model"])
+        record = await restore_errors(call_model(self.steps, step_closure(body), input, instructions), input["model"])
+        if context:
+            context.apply(record)
         raise_if_canceled()
         _convert_json(record["response"], format_object, format_object)
         calls = (part for part in record["response"].get("parts", ()) if part.get("part_kind") == "tool-call")
@@ -186,107 +208,104 @@ class Backend(DurableOperationBackend[Record]):
         assert isinstance(operation.operation_id, ToolsetCallToolId)
         source = self._source(operation, getattr(params, "tool", None), params.name)
         takes_context = source.takes_ctx if source else operation.operation_id.toolset_kind != "mcp"
-        async with context_lock(params.ctx.deps if takes_context else None):
-            return await self._call_tool_step(operation, params, _is_function_code(source))
+        async with lock_of(params.ctx, is_tool=True) if takes_context else contextlib.nullcontext():
+            return await self._call_tool_step(operation, params, source)
 
-    async def _call_tool_step(self, operation: Operation, params: Any, only_replays: bool) -> object:
+    async def _call_tool_step(self, operation: Operation, params: Any, source: Tool[Any] | None) -> object:
         ctx: RunContext[Any] = params.ctx
-        snapshot, usage = snapshot_context(ctx.deps, params.name), copy.copy(ctx.usage)
+        context, usage = StepContext(self.steps, ctx, params.name, is_tool=True), copy.copy(ctx.usage)
         strict = enter("an agent").machine.strict
 
-        async def body() -> Record:
-            current_tool.set(params.name)
-            step_usage.set(RunUsage())
+        async def body(tokens: Counter[str]) -> Record:
+            step_usage.set(metered := RunUsage())
             intercept_mcp_calls()
-            own = replace(ctx, deps=snapshot.for_attempt(), usage=copy.copy(usage), messages=list(ctx.messages))
-            result = await operation.handler(replace(params, ctx=own, tool_args=copy.deepcopy(params.tool_args)))
-            return tool_record(params.name, lambda: encode(result, own))
-
-        def encode(result: Any, own: RunContext[Any]) -> Record:
-            payload = _rename_error_inputs(operation.result_codec.dump(result), "input", MASKED_KEY)
-            record = {_RECORD_KEYS.get(key, key): value for key, value in payload.items()}
-            if changes := snapshot.changes(own.deps):
-                record["context"] = changes
-            if (used := own.usage - usage).has_values():
-                record["runUsage"] = JSON_CODEC.dump(RunUsage, used)
-            if (spent := max(used, step_usage.get(), key=lambda usage: usage.total_tokens)).total_tokens:
-                record["delegatedUsage"] = usage_record(spent.input_tokens, spent.output_tokens)
-            if types := result_types(getattr(result, "result", None), all_classes=strict):
-                record["types"] = types
+            own = context.for_attempt(usage=copy.copy(usage), messages=list(ctx.messages))
+            try:
+                with context.warn_of_lost_changes():
+                    arguments = copy.deepcopy(params.tool_args)
+                    outcome = await operation.handler(replace(params, ctx=own, tool_args=arguments))
+            except Exception as error:
+                if not reaches_framework(error):
+                    raise
+                outcome = error
+            finally:
+                spent = max(own.usage - usage, metered, key=lambda usage: usage.total_tokens)
+                tokens.update(input=spent.input_tokens, output=spent.output_tokens)
+            failure = error_record(outcome) if isinstance(outcome, Exception) else None
+            record = tool_record(params.name, lambda: (failure or _encode(operation, outcome, strict)) | changes(own))
+            _refuse_implicit_retry(record, validates=source is None)
             return record
+
+        def changes(own: RunContext[Any]) -> Record:
+            used = own.usage - usage
+            return context.changes(own) | ({"runUsage": JSON_CODEC.dump(RunUsage, used)} if used.has_values() else {})
 
         # The validated arguments may contain generated defaults, which would differ in a replay.
         call = current_call.get(None)
         arguments = params.tool_args if call is None else _arguments(call)
         input = {"id": ctx.tool_call_id, "name": params.name, "arguments": arguments}
-        step = self.steps.tool(params.name)
-        record = await _restore_errors(replay_step(input) if only_replays else call_step(step, _closure(body), input))
-        check_tool_result(params.name, record)
-        charge_delegated(self.steps, record)
-        snapshot.apply(record.pop("context", {}))
+        if _is_function_code(source):
+            record = await receive_tool_record(self.steps, input, await restore_errors(replay_step(input)))
+        else:
+            declared = (*declared_errors_of(source, source and source.function), *_RUN_DECISIONS)
+            step = call_tool_step(self.steps, input, declared, lambda tokens: step_closure(lambda: body(tokens))())
+            record = await restore_errors(step)
+        context.apply(record)
         if "runUsage" in record:
             ctx.usage.incr(JSON_CODEC.load(RunUsage, record.pop("runUsage")))
+        if "error" in record:
+            raise restore_error(record, params.name)
         kind = "model_retry" if "modelError" in record else "tool_return"  # A mock or a changed result may omit it.
         return {"kind": kind} | {_FRAMEWORK_KEYS.get(key, key): value for key, value in record.items()}
 
     async def _call_io(self, operation: Operation, params: Any) -> object:
-        async def body() -> Record:
-            own = params
-            if (ctx := getattr(params, "run_context", None)) is not None:  # The framework records this usage itself.
-                own = replace(params, run_context=replace(ctx, usage=copy.copy(ctx.usage)))
+        name = JournalOperationNamer("").operation_name(operation.operation_id).lstrip("_")
+        member = next((member for member in ("run_context", "ctx") if getattr(params, member, None) is not None), "")
+
+        async def call(own: Any) -> Record:
             payload = operation.result_codec.dump(await operation.handler(own))
             return {"output": _rename_error_inputs(payload, "input", MASKED_KEY)}
 
-        name = JournalOperationNamer("").operation_name(operation.operation_id).lstrip("_")
-        return (await _restore_errors(call_step(self.steps.io, _closure(body), {"operation": name})))["output"]
+        async def call_with_context() -> Record:
+            # The framework itself records the usage of the operations that have a run_context.
+            own = context.for_attempt(**({"usage": copy.copy(ctx.usage)} if member == "run_context" else {}))
+            with context.warn_of_lost_changes():
+                return await call(replace(params, **{member: own})) | context.changes(own)
+
+        if not member:
+            return (await self._call_io_step(name, functools.partial(call, params)))["output"]
+        async with shared_with_step(self.steps, ctx := getattr(params, member), name) as context:
+            context.apply(record := await self._call_io_step(name, call_with_context))
+        return record["output"]
+
+    async def _call_io_step(self, name: str, body: Callable[[], Coroutine[Any, Any, Record]]) -> Record:
+        return await restore_errors(call_step(self.steps.io, step_closure(body), {"operation": name}))
+
+
+def _encode(operation: Operation, result: Any, strict: bool) -> Record:
+    payload = _rename_error_inputs(operation.result_codec.dump(result), "input", MASKED_KEY)
+    record = {_RECORD_KEYS.get(key, key): value for key, value in payload.items()}
+    types = result_types(getattr(result, "result", None), all_classes=strict)
+    return record | {"types": types} if types else record
+
+
+def _refuse_implicit_retry(record: Record, validates: bool) -> None:
+    """Fails an attempt in a forward-only function if the framework would ask the model to repeat it after an error.
+
+    The framework does that after a timeout and a ValidationError, although the tool may have had its effect. With
+    validates, the step also validates the tool's arguments, so that error can precede the tool.
+    """
+    if (declared := declared_errors.get()) is None:
+        return
+    if _TIMEOUT.fullmatch(message := str(record.get("modelError"))) and not issubclass(TimeoutError, declared):
+        raise Failure(message, type="TimeoutError")
+    if record.get("kind") == "validation_error" and not (validates or issubclass(ValidationError, declared)):
+        problems = "; ".join(f"{'.'.join(map(str, item['loc']))}: {item['msg']}" for item in record["errors"])
+        raise Failure(f"the tool has failed to validate {record['title']}: {problems}", type="ValidationError")
 
 
 def _is_function_code(tool: Tool[Any] | None) -> bool:
     return tool is not None and (runs_in_function(tool) or runs_in_function(tool.function))
-
-
-def _closure(body: Callable[[], Coroutine[Any, Any, Record]]) -> Callable[[], Awaitable[Record]]:
-    async def unit() -> Record:
-        try:
-            with durable_unit_scope():
-                return await body()
-        except Exception as error:
-            if (failure := to_failure(error)) is None:
-                raise
-            raise failure from error.__cause__
-
-    async def closure() -> Record:
-        return await asyncio.create_task(unit(), context=_step_context())
-
-    return closure
-
-
-async def _restore_errors(call: Awaitable[Record], model: str | None = None) -> Record:
-    try:
-        return await call
-    except StepFailed as failure:
-        if (error := from_failure(failure, model)) is None:
-            raise
-        raise error from failure
-
-
-def _step_context() -> contextvars.Context:
-    """Returns the current context without the framework's variables, as a step in another process would have it.
-
-    Those variables would let the step send events directly to the function's loop, and run def tools without a thread.
-    """
-    context, excluded = contextvars.Context(), _framework_variables(len(sys.modules))
-    for variable, value in contextvars.copy_context().items():
-        if variable not in excluded:
-            context.run(variable.set, value)
-    return context
-
-
-@functools.lru_cache(1)
-def _framework_variables(module_count: int) -> set[contextvars.ContextVar[Any]]:
-    """The argument invalidates the cache, because the framework imports some modules lazily."""
-    modules = [module for name, module in sys.modules.copy().items() if name.startswith("pydantic_ai.")]
-    return {item for module in modules for item in list(vars(module).values()) if type(item) is contextvars.ContextVar}
 
 
 def _rename_error_inputs(payload: Any, old: str, new: str) -> Any:

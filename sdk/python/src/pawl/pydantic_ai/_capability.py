@@ -15,10 +15,12 @@ from pydantic_ai.durable_exec import (
     replay_scope,
 )
 from pydantic_ai.exceptions import AgentRunError, UnexpectedModelBehavior
+from pydantic_ai.external_events import ExternalEventWaiter
 from pydantic_ai.messages import ToolCallPart
 from pydantic_ai.models import Model
 from pydantic_ai.toolsets import AbstractToolset, DynamicToolset, ExternalToolset, FunctionToolset, WrapperToolset
 
+from pawl._agents.publication import Mode, check_mode
 from pawl._agents.steps import (
     AgentSteps,
     StepOptions,
@@ -28,15 +30,18 @@ from pawl._agents.steps import (
     runs_in_function,
     tool_scope,
 )
+from pawl._agents.tool_errors import raise_terminal_of
 from pawl._calls import invocation_of, now, replaying, uuid
 from pawl._errors import Canceled, DefectAfterEffect
 from pawl._in_function import terminal_errors
 from pawl._inline import InlineStep
 from pawl._replay.event_loop import DirectExecutor
+from pawl._replay.failures import defect_classes
 from pawl._targets import late_declarations
 from pawl.pydantic_ai._approvals import ApprovalRecorder, approved_arguments, note_raw_arguments
 from pawl.pydantic_ai._backend import Backend, current_call, parse_finished_calls, step_stream
 from pawl.pydantic_ai._delegation import intercept_sub_agents
+from pawl.pydantic_ai._external_events import CallbackWaiter
 from pawl.pydantic_ai._models import SharedModel, StepModel
 from pawl.pydantic_ai._outputs import check_declared, check_output_type
 from pawl.pydantic_ai._runs import RunRecorder
@@ -45,6 +50,7 @@ from pawl.pydantic_ai._timestamps import stamp_requests
 from pawl.pydantic_ai._version import check_optional_modules
 
 terminal_errors(AgentRunError)
+defect_classes.add(UnexpectedModelBehavior)
 
 
 class PawlDurability(BaseDurabilityCapability[Any]):
@@ -55,9 +61,12 @@ class PawlDurability(BaseDurabilityCapability[Any]):
 
     Args:
         name: The prefix of the step names. The default is the agent's name.
-        stream: Whether `agent.run` also streams tokens to the execution's stream. A streamed run always does.
-        raw_stream: Whether clients get the model's tokens immediately, without the agent's stream transforms and
-            output validators. By default, an agent that has those publishes each response after they have run.
+        publish: What each run sends to the execution's stream: "checked" sends the final output after all validators
+            and hooks, "live" sends the model's raw text as it arrives, and "off" sends nothing. A forward-only function
+            must set it to stream a run. A run inside another run sends nothing.
+        stream: In a classic function without publish, whether `agent.run` also streams tokens. A streamed run does.
+        raw_stream: In a classic function without publish, whether clients get the model's tokens immediately. By
+            default, an agent with stream transforms or output validators publishes each response after they have run.
         record_prompts: Whether the input of each model step contains the new messages of its turn.
         model_step: The retries and timeouts of model calls.
         tool_step: The retries and timeouts of tool calls and tool listings.
@@ -67,6 +76,7 @@ class PawlDurability(BaseDurabilityCapability[Any]):
     Raises:
         TypeError: The agent has a custom toolset class, max_concurrency, or an output function without
             `pawl.in_function`, or is created in a function.
+        ValueError: publish is invalid, or is combined with stream or raw_stream.
     """
 
     engine_spec = DurabilityEngineSpec(
@@ -85,6 +95,7 @@ class PawlDurability(BaseDurabilityCapability[Any]):
         self,
         *,
         name: str | None = None,
+        publish: Mode | None = None,
         stream: bool = False,
         raw_stream: bool = False,
         record_prompts: bool = False,
@@ -93,10 +104,13 @@ class PawlDurability(BaseDurabilityCapability[Any]):
         models: Mapping[str, Model] | None = None,
         event_stream_handler: EventStreamHandler[Any] | None = None,
     ) -> None:
+        if check_mode(publish) and (stream or raw_stream):
+            raise ValueError("publish replaces stream and raw_stream; remove those options")
         shared = {key: SharedModel(model) for key, model in (models or {}).items()}
         super().__init__(name=name, models=shared, event_stream_handler=event_stream_handler)
-        self._stream, self._record_prompts, self._step_options = stream, record_prompts, (model_step, tool_step)
-        self._raw_stream = raw_stream
+        self._record_prompts, self._step_options = record_prompts, (model_step, tool_step)
+        self._publish, self._stream, self._raw_stream = publish, stream or publish == "live", raw_stream
+        self._has_event_handler = event_stream_handler is not None
         self._backend: Backend | None = None
 
     @property
@@ -119,15 +133,21 @@ class PawlDurability(BaseDurabilityCapability[Any]):
         parts: list[AbstractCapability[Any]] = []
         bound.apply(parts.append)
         backend = next(part for part in parts if isinstance(part, PawlDurability)).get_durable_operation_backend()
-        return CombinedCapability([RunRecorder(backend.steps, self._raw_stream), ApprovalRecorder(), bound])
+        recorder = RunRecorder(backend.steps, self._publish, self._raw_stream)
+        return CombinedCapability([recorder, ApprovalRecorder(), bound])
 
     def get_durable_operation_backend(self) -> Backend:
         """Returns the object that runs the framework's operations as inline steps."""
         if self._backend is None:
-            self._backend = Backend(AgentSteps(self.name, *self._step_options), self._record_prompts)
+            steps = AgentSteps(self.name, *self._step_options)
+            self._backend = Backend(steps, self._record_prompts, self._has_event_handler)
             self._declare_tools()
             late_declarations[self.name] = self._declare_tools  # @agent.tool adds tools after this point.
         return self._backend
+
+    def external_event_waiter(self) -> ExternalEventWaiter:
+        """Returns the waiter for `HandleDeferredToolCalls` and `AskUser`. Its resume tokens are callback URLs."""
+        return CallbackWaiter()
 
     def get_default_run_id(self) -> str | None:
         """Returns an id that is the same in every replay."""
@@ -190,10 +210,16 @@ class PawlDurability(BaseDurabilityCapability[Any]):
         token = current_call.set(call)
         try:
             with tool_scope():
-                await self.get_durable_operation_backend().start_tool(call)
+                arguments["args"] = await self.get_durable_operation_backend().start_tool(call, arguments["args"])
                 return await super().wrap_tool_execute(ctx, call=call, **arguments)
         finally:
             current_call.reset(token)
+
+    async def on_tool_execute_error(self, ctx: RunContext[Any], *, call: ToolCallPart, **arguments: Any) -> Any:
+        """Gives the application's hooks the Terminal of a tool that is a step."""
+        sources = self.get_durable_operation_backend().sources_of(call)
+        with raise_terminal_of(sources[0].function if sources else None):
+            return await super().on_tool_execute_error(ctx, call=call, **arguments)
 
     async def wrap_output_process(self, ctx: RunContext[Any], **arguments: Any) -> Any:
         """Refuses an output function that the agent's declaration does not contain."""

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from pydantic_ai import Agent, RunContext
+from pydantic_ai import Agent, ModelRetry, RunContext
 from pydantic_ai.capabilities import AbstractCapability, CapabilityOrdering
 from pydantic_ai.durable_exec import BaseDurabilityCapability
 from pydantic_ai.messages import ModelResponse
@@ -19,7 +19,10 @@ from pydantic_ai.usage import RunUsage
 
 from pawl._agents.runs import current_run
 from pawl._agents.steps import AgentSteps, mcp_metadata, warn_once
+from pawl._agents.tool_errors import declared_errors, is_mcp_error, is_refused_mcp_request, reaches_framework
 from pawl._context import current_tool
+from pawl._errors import Failure
+from pawl._payload import causes_of, message_of
 from pawl.pydantic_ai._settings import is_framework_code
 
 # The tokens that sub-agents have used in the current attempt of a tool step.
@@ -72,6 +75,14 @@ def _add_keys(toolset: Any) -> None:
 
     @functools.wraps(original)
     async def direct_call_tool(self: Any, name: str, args: Any, *, metadata: Any = None, **options: Any) -> Any:
-        return await original(self, name, args, metadata=mcp_metadata(name, args, metadata) or metadata, **options)
+        try:
+            return await original(self, name, args, metadata=mcp_metadata(name, args, metadata) or metadata, **options)
+        except ModelRetry as retry:
+            # The framework also asks the model to retry after a timeout or a broken connection.
+            errors = filter(is_mcp_error, causes_of(retry))
+            unknown = [error for error in errors if not (is_refused_mcp_request(error) or reaches_framework(error))]
+            if declared_errors.get() is None or not unknown:
+                raise
+            raise Failure(message_of(unknown[0]), type="McpError") from retry
 
     toolset.direct_call_tool = direct_call_tool

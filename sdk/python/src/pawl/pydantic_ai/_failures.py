@@ -1,13 +1,16 @@
 """Carries the framework's errors from a step to the function, where fallbacks and handlers expect them."""
 
+from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any
 
 from pydantic_ai import exceptions
-from pydantic_ai.durable_exec import is_non_retryable
+from pydantic_ai.durable_exec import durable_unit_scope, is_non_retryable
 from pydantic_ai.exceptions import ModelAPIError, ModelHTTPError
 from pydantic_core import to_jsonable_python
 
-from pawl._agents.steps import step_failure
+from pawl._agents.isolation import isolate
+from pawl._agents.provider_errors import step_failure
+from pawl._agents.steps import Record
 from pawl._errors import Failure, StepFailed
 from pawl._payload import error_text
 
@@ -38,7 +41,31 @@ def _without_response_body(error: exceptions.UnexpectedModelBehavior) -> str:
     return error.message
 
 
-def to_failure(error: Exception) -> Failure | None:
+def step_closure(body: Callable[[], Coroutine[Any, Any, Record]]) -> Callable[[], Awaitable[Record]]:
+    """Returns the closure of a step. It converts the framework's errors, and isolates the body from the function."""
+
+    async def unit() -> Record:
+        try:
+            with durable_unit_scope():
+                return await body()
+        except Exception as error:
+            if (failure := _to_failure(error)) is None:
+                raise
+            raise failure from error.__cause__
+
+    return isolate(unit, ("pydantic_ai",))
+
+
+async def restore_errors(call: Awaitable[Record], model: str | None = None) -> Record:
+    try:
+        return await call
+    except StepFailed as failure:
+        if (error := _from_failure(failure, model)) is None:
+            raise
+        raise error from failure
+
+
+def _to_failure(error: Exception) -> Failure | None:
     """Returns the failure that a step reports, or None for an error that needs no conversion."""
     if not isinstance(error, ModelAPIError) and not is_non_retryable(error):
         return None
@@ -46,10 +73,11 @@ def to_failure(error: Exception) -> Failure | None:
     if not isinstance(error, ModelAPIError):
         return step_failure(error, kind, {}, None, terminal=True)
     data = {"status": getattr(error, "status_code", None), "body": to_jsonable_python(error.body, fallback=str)}
+    data |= {"inStream": True} if error.in_stream else {}
     return step_failure(error, kind, data, error.retry_after, is_non_retryable(error))
 
 
-def from_failure(failure: StepFailed, model: str | None) -> Exception | None:
+def _from_failure(failure: StepFailed, model: str | None) -> Exception | None:
     """Returns the framework's error for a failed step, or None. Every failure of a model call has one."""
     if run_error := next((cls for cls in _RUN_ERRORS if cls.__name__ == failure.type), None):
         return run_error(failure.message)

@@ -10,8 +10,9 @@ from pydantic_ai import Agent, AgentRunResult, DeferredToolRequests, RunContext
 from pydantic_ai.capabilities import AbstractCapability, CapabilityOrdering, WrapRunHandler
 from pydantic_ai.messages import AgentStreamEvent
 
+from pawl._agents.publication import Mode
 from pawl._agents.runs import AgentRun
-from pawl._agents.steps import AgentSteps, in_function_code, require_async_function
+from pawl._agents.steps import AgentSteps, check_context, in_function_code, is_forward_only, require_async_function
 from pawl._errors import Canceled
 from pawl._replay.future import enter
 from pawl.pydantic_ai._stream import RunStream
@@ -22,19 +23,24 @@ active_run: contextvars.ContextVar["Run"] = contextvars.ContextVar("pawl.pydanti
 
 
 class Run(AgentRun):
-    def __init__(self, steps: AgentSteps, ctx: RunContext[Any], raw_stream: bool) -> None:
+    def __init__(self, steps: AgentSteps, ctx: RunContext[Any], publish: Mode | None, raw_stream: bool) -> None:
         super().__init__(steps, ctx.deps)
-        self.stream = RunStream(steps, ctx, self.parent is not None or ui_errors.get() is not None, raw_stream)
+        if is_forward_only():
+            check_context(steps.name, ctx.metadata, "metadata")
+        silent = self.parent is not None or ui_errors.get() is not None
+        self.ctx, self.stream = ctx, RunStream(steps, ctx, silent, publish, raw_stream)
+        self.deferred_calls: dict[str, list[str]] = {}  # the ids in the latest DeferredToolRequests, by its attribute
         self.validated_arguments: dict[str, dict[str, Any]] = {}  # by tool call id
         self.edited_calls: dict[str, bool] = {}  # whether a hook has changed the raw arguments, by tool call id
         self.reads_response = False  # The current node is a model request, as in the with block of run_stream.
 
-    async def conclude(self, ctx: RunContext[Any], output: Any) -> Any:
+    async def conclude(self, ctx: RunContext[Any], output: Any, is_final: bool) -> Any:
+        """Ends the run. Unless is_final is set, hooks can still change or reject the output."""
         if isinstance(output, DeferredToolRequests):
             self.pause(call.tool_call_id for call in (*output.approvals, *output.calls))
             await self.stream.flush()
         else:
-            await self.stream.finish(ctx, output := self.finish(output))
+            await self.stream.finish(ctx, output := self.finish(output), is_final)
         return output
 
 
@@ -43,6 +49,7 @@ class RunRecorder(AbstractCapability[Any]):
     """Sees the outcome and the events of a run after all other capabilities."""
 
     steps: AgentSteps
+    publish: Mode | None
     raw_stream: bool
 
     @property
@@ -58,11 +65,11 @@ class RunRecorder(AbstractCapability[Any]):
             return await handler()
         require_async_function()
         caller = enter("an agent").promise.owner
-        active_run.set(run := Run(self.steps, ctx, self.raw_stream))
+        active_run.set(run := Run(self.steps, ctx, self.publish, self.raw_stream))
         try:
             with run.active():
                 result = await handler()
-            result.output = await run.conclude(ctx, result.output)
+            result.output = await run.conclude(ctx, result.output, is_final=True)
             return result
         except BaseException as error:
             run.fail(error)
@@ -80,7 +87,8 @@ class RunRecorder(AbstractCapability[Any]):
                 if node.model_response.tool_calls or not run.stream.validates:
                     await run.stream.flush()
             elif streamed and (final := getattr(node, "final_result", None)) is not None:
-                await run.conclude(ctx, final.output)  # The function may use this output before it leaves run_stream.
+                # The function may use this output before it leaves run_stream.
+                await run.conclude(ctx, final.output, is_final=False)
         return node
 
     async def wrap_output_process(self, ctx: RunContext[Any], *, output: Any, handler: Any, **_: Any) -> Any:

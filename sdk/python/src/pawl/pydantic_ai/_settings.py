@@ -21,21 +21,21 @@ def has_limiter(agent: object) -> bool:
 
 def stream_transforms(ctx: RunContext[Any]) -> list[AbstractCapability[Any]]:
     """Returns the application's capabilities that can change or stop the event stream, outermost first."""
-    return [item for item in _capabilities(ctx) if _has_hook(item, "wrap_run_event_stream")]
+    return [item for item in capabilities_of(ctx) if _has_hook(item, "wrap_run_event_stream")]
 
 
 def checks_output(ctx: RunContext[Any]) -> bool:
     """Reports whether the application's code can reject or change the text of a final response."""
     if ctx.agent is not None and (_has_validators(ctx.agent) or has_text_function(ctx.agent.output_type)):
         return True
-    return any(_has_hook(item, name) for item in _capabilities(ctx) for name in _OUTPUT_HOOKS)
+    return any(_has_hook(item, name) for item in capabilities_of(ctx) for name in _OUTPUT_HOOKS)
 
 
 def is_framework_code(item: Any) -> bool:
     return item.__module__.partition(".")[0] in ("pawl", "pydantic_ai")
 
 
-def _capabilities(ctx: RunContext[Any]) -> list[AbstractCapability[Any]]:
+def capabilities_of(ctx: RunContext[Any]) -> list[AbstractCapability[Any]]:
     found: list[AbstractCapability[Any]] = []
     if ctx.root_capability is not None:
         ctx.root_capability.apply(found.append)

@@ -1,7 +1,8 @@
 """Decides which text of a run reaches the execution's stream.
 
-A model step normally emits its deltas directly. Transforms and validators are function code, so with them the step
-withholds its text and records an outline of its events. The function replays those events and publishes the result.
+The option publish selects it. Without that option, a model step in a classic function emits its deltas directly, unless
+the agent has transforms or validators. Those are function code, so the step then withholds its text and records an
+outline of its events. The function replays those events and publishes the result.
 """
 
 from collections.abc import AsyncGenerator, AsyncIterable, AsyncIterator
@@ -9,6 +10,7 @@ from dataclasses import replace
 from typing import Any
 
 from pydantic_ai import RunContext
+from pydantic_ai.capabilities import AbstractCapability
 from pydantic_ai.messages import (
     AgentStreamEvent,
     FinalResultEvent,
@@ -21,8 +23,8 @@ from pydantic_ai.messages import (
     ThinkingPartDelta,
 )
 
-from pawl._agents.steps import AgentSteps, Record, emit_delta, publish, stop_if_cancel_requested
-from pawl._payload import to_json
+from pawl._agents.publication import Deltas, Mode, publish, refuse_undeclared_stream, skip_publication, text_of
+from pawl._agents.steps import AgentSteps, Record, emit_delta, is_forward_only, stop_if_cancel_requested
 from pawl.pydantic_ai._settings import checks_output, stream_transforms
 
 
@@ -53,20 +55,34 @@ class StepStream:
 class RunStream:
     """The text of one run. A silent run publishes nothing, and a raw one bypasses transforms and validators."""
 
-    def __init__(self, steps: AgentSteps, ctx: RunContext[Any], silent: bool, raw: bool) -> None:
-        self._steps, self._silent = steps, silent
-        self.transforms = [] if raw else stream_transforms(ctx)
-        self.validates = not (raw or silent) and checks_output(ctx)
-        self.withholds = bool(self.transforms) or self.validates
-        self.emits = not (silent or self.withholds)
+    def __init__(self, steps: AgentSteps, ctx: RunContext[Any], silent: bool, mode: Mode | None, raw: bool) -> None:
+        self._steps, self._silent, self._is_declared = steps, silent, mode is not None or is_forward_only()
+        self._mode = "off" if silent and self._is_declared else mode
+        self._transforms = [] if raw or self._is_declared else stream_transforms(ctx)
+        self.validates = self._mode == "checked" if self._is_declared else not (raw or silent) and checks_output(ctx)
+        self._withholds = bool(self._transforms) or self.validates
+        self.emits = self._mode == "live" if self._is_declared else not (silent or self._withholds)
         self._ref = ""  # the model call whose text is withheld
+        self._latest = ""  # the latest model call
+        self._has_emitted = False  # The latest response was recorded under other options, and was not withheld.
         self._text = ""
         self._deltas: list[tuple[str, str]] = []
+
+    def check(self, streaming: bool) -> None:
+        """Stalls a forward-only function before a streamed model call if it has not set the option publish."""
+        if streaming and self._is_declared and self._mode is None:
+            refuse_undeclared_stream(self._steps.name, "PawlDurability")
+
+    def withheld(self, step: StepStream, streaming: bool) -> Record:
+        """Returns the member of a model step's record that marks its text as withheld."""
+        withholds = self._withholds and (streaming or self._is_declared)
+        return {"withheld": step.outline if self._transforms else []} if withholds else {}
 
     def receive(self, ref: str, record: Record) -> list[Record]:
         """Starts a response, and discards a rejected one. Returns the events to replay, if the record has them."""
         parts = record["response"].get("parts", ())
         self._ref, self._deltas = ref if "withheld" in record else "", []
+        self._latest, self._has_emitted = ref, "withheld" not in record
         self._text = "".join(part["content"] for part in parts if part.get("part_kind") == "text")
         return _events(record.get("withheld", []), parts)
 
@@ -91,25 +107,28 @@ class RunStream:
     async def flush(self) -> None:
         """Publishes the transformed text of the latest response."""
         ref, self._ref = self._ref, ""
-        if ref and not self._silent and (self._text or self._deltas):
+        if ref and self._is_declared:
+            await skip_publication(ref)
+        elif ref and not self._silent and (self._text or self._deltas):
             await publish(self._steps, ref, self._deltas)
 
-    async def finish(self, ctx: RunContext[Any], output: Any) -> None:
+    async def finish(self, ctx: RunContext[Any], output: Any, is_final: bool) -> None:
         """Publishes the final response. If a validator has changed its text, the output replaces that text."""
-        if self._ref and self._text and self.validates and (text := _text_of(output)) != self._text:
-            events: AsyncIterable[AgentStreamEvent] = _text_events(text)
-            for transform in reversed(self.transforms):
-                events = transform.wrap_run_event_stream(ctx, stream=events)
+        if self._mode == "checked":
+            if is_final and not self._has_emitted and (text := text_of(output)):
+                await publish(self._steps, self._latest, await _transform(ctx, stream_transforms(ctx), text))
+            return
+        if self._ref and self._text and self.validates and (text := text_of(output)) != self._text:
             self._deltas = [delta for delta in self._deltas if delta[0] != "text"]
-            self._deltas += [_delta(event) async for event in events]
+            self._deltas += await _transform(ctx, self._transforms, text)
         await self.flush()
 
 
-def _text_of(output: Any) -> str:
-    try:
-        return output if isinstance(output, str) else to_json(output)
-    except Exception:  # A serializer may raise anything.
-        return ""
+async def _transform(ctx: RunContext[Any], transforms: list[AbstractCapability[Any]], text: str) -> Deltas:
+    events: AsyncIterable[AgentStreamEvent] = _text_events(text)
+    for transform in reversed(transforms):
+        events = transform.wrap_run_event_stream(ctx, stream=events)
+    return [_delta(event) async for event in events]
 
 
 async def _text_events(text: str) -> AsyncIterator[AgentStreamEvent]:

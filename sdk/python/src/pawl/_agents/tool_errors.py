@@ -1,0 +1,150 @@
+"""Decides which errors of a tool reach the framework in a forward-only function, and records them with their classes.
+
+Any other error fails the tool's step, which is retried with its key and then waits. A model that saw such an error
+could repeat a payment that has timed out.
+"""
+
+import contextlib
+import contextvars
+import inspect
+from collections.abc import Iterator
+from typing import Any
+
+from pawl._agents.exact_types import pack_value, unpack_value
+from pawl._agents.object_details import qualified_name
+from pawl._agents.objects import is_data
+from pawl._agents.provider_errors import Rejected
+from pawl._agents.shared_data import attributes
+from pawl._agents.steps import Record, in_function_code, is_forward_only
+from pawl._context import NEEDS_IN_FUNCTION
+from pawl._errors import Defect, PawlError, StepFailed, Terminal
+from pawl._payload import MASKED_KEY, message_of
+from pawl._replay.failures import BOOKKEEPING
+from pawl._replay.future import enter
+from pawl._replay.results import is_decision
+from pawl._targets import Target
+
+Classes = tuple[type[Exception], ...]
+
+# The error classes that the running tool has declared. It is None under the classic rules.
+declared_errors: contextvars.ContextVar[Classes | None] = contextvars.ContextVar("pawl.tool_errors", default=None)
+
+_FIXED_TEXT = "recorded_text"  # marks a subclass that only restores the text of an error
+_REFUSED_MCP_REQUESTS = (-32600, -32601, -32602)  # After these JSON-RPC errors, the server has not run the tool.
+
+
+def reaches_framework(error: BaseException) -> bool:
+    """Reports whether the framework must get an error of the running tool."""
+    if (declared := declared_errors.get()) is None:
+        return False
+    if isinstance(error, Terminal):
+        is_internal = getattr(error, "type", "") in ("Canceled", NEEDS_IN_FUNCTION)
+        return not (is_internal or isinstance(error, Defect | Rejected))
+    if isinstance(error, PawlError):  # A declaration of Exception must not hide a cancellation or a request to retry.
+        declared = tuple(cls for cls in declared if issubclass(cls, PawlError))
+    return isinstance(error, declared)
+
+
+def is_refused_mcp_request(error: BaseException | None) -> bool:
+    """Reports whether an MCP server has rejected a request without running its tool."""
+    details = getattr(error, "error", error)
+    return is_mcp_error(error) and getattr(details, "code", None) in _REFUSED_MCP_REQUESTS
+
+
+def is_mcp_error(error: BaseException | None) -> bool:
+    """Compares the class name, because the MCP client is an optional dependency and has renamed the class."""
+    return type(error).__name__.upper() == "MCPERROR"
+
+
+@contextlib.contextmanager
+def raise_terminal_of(tool: Any) -> Iterator[None]:
+    """Raises the Terminal of a step or a function that is used as a tool, as a direct call of its body would."""
+    try:
+        yield
+    except StepFailed as failure:
+        is_target = isinstance(inspect.unwrap(tool, stop=lambda item: isinstance(item, Target)), Target)
+        if not (is_target and is_decision(failure) and in_function_code() and is_forward_only()):
+            raise
+        classes = [cls for cls in _subclasses(Terminal) if cls.__name__ == failure.type]
+        error = _create(classes[0] if len(classes) == 1 else Terminal, [failure.message], failure.message)
+        vars(error).update(type=failure.type, data=failure.data)
+        raise error from failure
+
+
+def error_record(error: Exception) -> Record:
+    """Returns the record of a tool that has raised an error for the framework. Raises the error if it cannot."""
+    try:
+        _create(type(error), [], "")
+    except TypeError:
+        raise error from error.__cause__
+    members = {name: _pack(value) for name, value in attributes(error).items() if name not in BOOKKEEPING}
+    members |= {name: {"value": None} for name, value in vars(error).items() if value is None}
+    arguments = [_pack(value) for value in (error.args if is_data(error.args) else [message_of(error)])]
+    details = {"type": type(error).__name__, "message": message_of(error), "class": qualified_name(type(error))}
+    return {"error": {**details, MASKED_KEY: {"arguments": arguments, "attributes": members}}}
+
+
+def restore_error(record: Record, tool: str) -> Exception:
+    """Reverses error_record. An error from a mock, which names no class, becomes Terminal."""
+    details = record["error"] if isinstance(record["error"], dict) else {"message": str(record["error"])}
+    message, name = str(details.get("message", "")), str(details.get("type", ""))
+    if "class" not in details:
+        return Terminal(message, type=name)
+    namesakes = [cls for cls in _subclasses(Exception) if cls.__name__ == name and _FIXED_TEXT not in vars(cls)]
+    classes = [cls for cls in namesakes if qualified_name(cls) == details["class"]] or namesakes
+    if len(set(map(qualified_name, classes))) != 1:
+        branch = enter("an agent")
+        reason = f"the tool {tool} has raised {details['class']}, but this code lacks that class; restore it"
+        branch.machine.abort(branch, reason, mismatch=True)
+    data = details[MASKED_KEY] if isinstance(details.get(MASKED_KEY), dict) else {}  # A recording has a placeholder.
+    arguments = [_unpack(item, tool, name) for item in data.get("arguments", [{"value": message}])]
+    members = {key: _unpack(item, tool, f"{name}.{key}") for key, item in data.get("attributes", {}).items()}
+    return _create(classes[-1], arguments, message, members)
+
+
+def _create(cls: type[Exception], arguments: list[Any], message: str, members: Record | None = None) -> Exception:
+    """Creates an error without its constructor, whose parameters are unknown."""
+    error = cls.__new__(cls, *arguments)
+    error.args = tuple(arguments)
+    for name, value in (members or {}).items():
+        object.__setattr__(error, name, value)
+    if message_of(error) == message or _FIXED_TEXT in vars(cls) or not message:
+        return error
+    # The class builds its text from an attribute that is not recorded.
+    namespace = {_FIXED_TEXT: message, "__str__": lambda _: message, "__module__": cls.__module__}
+    return _create(type(cls.__name__, (cls,), namespace), arguments, message, members)
+
+
+def _subclasses(root: type[Exception]) -> list[type[Exception]]:
+    found = [root]
+    for cls in found:
+        found += type.__subclasses__(cls)
+    return list(dict.fromkeys(found))
+
+
+def _pack(value: Any, nested: bool = False) -> Record:
+    """Stores data exactly. Of any other object, such as an HTTP response, it stores the public attributes with data."""
+    with contextlib.suppress(Exception):  # A serializer may raise anything.
+        return pack_value(value)
+    members = {} if nested else {k: _pack(v, True) for k, v in attributes(value).items() if not k.startswith("_")}
+    return {"attributes": {name: item for name, item in members.items() if "value" in item}}
+
+
+def _unpack(item: Record, tool: str, path: str) -> Any:
+    if "value" in item:
+        return unpack_value(item, tool)
+    return _PartialObject(path, {name: _unpack(value, tool, path) for name, value in item["attributes"].items()})
+
+
+class _PartialObject:
+    """Stands for an attribute of an error that is not data."""
+
+    def __init__(self, path: str, members: Record) -> None:
+        vars(self).update(members)
+        self._path = path
+
+    def __getattr__(self, name: str) -> Any:
+        if name.startswith("_"):  # Copies and debuggers look for such attributes.
+            raise AttributeError(name)
+        advice = "catch the error in the tool, and raise one whose attributes are data"
+        raise AttributeError(f"{self._path}.{name} was not recorded with the tool's error; {advice}")

@@ -1,0 +1,28 @@
+"""Durable agents with LangChain. Install the extra `langchain`, and import `create_agent` from this package.
+
+The adapter was tested with LangChain 1.7.1. The import fails if the installed version lacks a required feature.
+
+The function must be a forward-only async def function, so use `ainvoke`, `astream` or `astream_events`. Middleware
+runs in every replay. Put its effects into steps, and implement the async variants of its `wrap_` hooks. The calls of a
+middleware's own `model`, as for a summary, become model steps too.
+
+The function gets each response and each tool's custom stream updates when that call has finished. Call `interrupt` in a
+middleware, or in a tool with `pawl.in_function` before the tool's first step. LangGraph generates the ids of interrupts
+and of a rejected call's message, so they differ in each replay. Do not pass them to a step or a signal.
+
+A store is used in steps, so function code must call its async methods. Middleware gets the errors of a model as
+`StepFailed`, and only with `model_step={"on_error": "raise"}`.
+
+The adapter refuses these features:
+
+- Any other LangGraph graph, also as the parent of an agent. Write its control flow as function code.
+- A checkpointer other than `ExecutionSaver`, and a cache.
+- A model that is not a `BaseChatModel`, and `ModelFallbackMiddleware` without `on_error`.
+"""
+
+from pawl._agents.steps import StepOptions
+from pawl.langchain import _version  # noqa: F401
+from pawl.langchain._agent import create_agent, steps
+from pawl.langchain._memory import ExecutionSaver
+
+__all__ = ["ExecutionSaver", "StepOptions", "create_agent", "steps"]

@@ -1,0 +1,149 @@
+"""Builds the framework's agent with Pawl's middleware, and records the end of each run."""
+
+import contextlib
+import inspect
+from collections.abc import AsyncGenerator, Iterator, Sequence
+from typing import Any
+
+from langchain.agents import create_agent as create_plain_agent
+from langchain.agents.middleware import AgentMiddleware, ModelFallbackMiddleware
+from langchain_core.runnables import RunnableConfig, ensure_config
+from langchain_core.runnables.config import merge_configs
+from langgraph.errors import GraphInterrupt
+from langgraph.graph.state import CompiledStateGraph
+from langsmith import tracing_context
+
+from pawl._agents import steps as shared
+from pawl._agents.publication import Mode, check_mode, refuse_undeclared_stream
+from pawl._agents.steps import AgentSteps, StepOptions, Unsupported, in_function_code
+from pawl._calls import replaying
+from pawl._inline import InlineStep
+from pawl._replay.langgraph import avoid_eager_tasks, inside_agent
+from pawl.langchain._memory import check_memory, recorded_store
+from pawl.langchain._model import ModelSteps, record_models_of
+from pawl.langchain._run import Run, Settings
+from pawl.langchain._tools import ToolSteps, as_tool, is_function_code
+
+avoid_eager_tasks()
+
+
+def create_agent(
+    model: Any,
+    tools: Sequence[Any] | None = None,
+    *,
+    name: str,
+    publish: Mode | None = None,
+    record_prompts: bool = False,
+    model_step: StepOptions | None = None,
+    tool_step: StepOptions | None = None,
+    middleware: Sequence[AgentMiddleware[Any, Any, Any]] = (),
+    **options: Any,
+) -> CompiledStateGraph[Any, Any, Any, Any]:
+    """Like `langchain.agents.create_agent`, but in a function each model call and tool call becomes a step.
+
+    Create the agent at module level. Outside a function, it runs as usual.
+
+    Args:
+        model: A chat model or its name.
+        tools: The agent's tools. They may include steps and functions.
+        name: The agent's name, and the prefix of its step names.
+        publish: What each run sends to the execution's stream: "checked" sends the final output after all middleware,
+            "live" sends the model's raw text as it arrives, and "off" sends nothing. The stream mode "messages" needs
+            this option. A run inside another run sends nothing.
+        record_prompts: Whether the input of each model step contains the new messages of its turn.
+        model_step: The retries and timeouts of model calls.
+        tool_step: The retries and timeouts of tool calls, and of the function's calls of a store.
+        middleware: It runs as function code, outside Pawl's own middleware.
+        **options: The other arguments of the framework's function.
+
+    Raises:
+        TypeError: The agent uses a feature that cannot be durable, or is created in a function.
+        ValueError: publish is invalid.
+    """
+    check_memory(options)
+    falls_back = any(isinstance(item, ModelFallbackMiddleware) for item in middleware)
+    if falls_back and not (model_step or {}).get("on_error"):
+        raise Unsupported("a fallback for a model call that waits", 'set model_step={"on_error": "raise"}')
+    settings = Settings(AgentSteps(name, model_step, tool_step), check_mode(publish), record_prompts)
+    tools = [as_tool(tool) for tool in tools or ()]
+    for item in middleware:
+        record_models_of(item)
+    for tool in (*tools, *(tool for item in middleware for tool in getattr(item, "tools", ()))):
+        if not isinstance(tool, dict) and not is_function_code(tool):
+            settings.steps.declare_tool(tool.name)
+    # Any tool middleware adds a node for tools, which would change the graph of an agent that has none.
+    has_tools = any(not isinstance(tool, dict) for tool in tools) or any(map(_provides_tools, middleware))
+    own = [ModelSteps(), *([ToolSteps()] if has_tools else [])]
+    options["store"] = recorded_store(settings.steps, options.get("store"))
+    graph = create_plain_agent(model, tools, name=name, middleware=[*middleware, *own], **options)
+    graph.__class__ = type(_DurableGraph.__name__, (_DurableGraph,), {"settings": settings})  # Copies keep the class.
+    return graph
+
+
+def _provides_tools(middleware: AgentMiddleware[Any, Any, Any]) -> bool:
+    hooks = ("wrap_tool_call", "awrap_tool_call")
+    wraps = any(getattr(type(middleware), name) is not getattr(AgentMiddleware, name) for name in hooks)
+    return wraps or bool(getattr(middleware, "tools", ()))
+
+
+def steps(agent: CompiledStateGraph[Any, Any, Any, Any]) -> list[InlineStep[Any]]:
+    """Returns the agent's steps, for a worker or a sandbox that lists its declarations."""
+    if not isinstance(agent, _DurableGraph):
+        raise TypeError(f"the agent {agent.name} is not durable; create it with pawl.langchain.create_agent")
+    return list(agent.settings.steps.declared.values())
+
+
+class _DurableGraph(CompiledStateGraph[Any, Any, Any, Any]):
+    """All other ways to run a graph use stream or astream."""
+
+    settings: Settings
+
+    def stream(self, *args: Any, **options: Any) -> Any:
+        if in_function_code():
+            raise Unsupported("invoke or stream", "await agent.ainvoke or use agent.astream in an async def function")
+        shared.refuse_inside_tool_step(self.get_name())
+        return super().stream(*args, **options)
+
+    def astream(self, input: Any, config: RunnableConfig | None = None, **options: Any) -> Any:
+        if in_function_code():
+            return self._run(input, config, options)
+        shared.refuse_inside_tool_step(self.get_name())
+        return super().astream(input, config, **options)
+
+    async def _run(self, input: Any, config: RunnableConfig | None, options: dict[str, Any]) -> AsyncGenerator[Any]:
+        shared.require_async_function()
+        if not shared.is_forward_only():
+            raise Unsupported("LangChain in a classic function", "declare the function with @pawl.durable")
+        run = Run(self.settings, options.get("context"), streams="messages" in (options.get("stream_mode") or ()))
+        if run.streams and run.mode is None:
+            refuse_undeclared_stream(self.get_name(), "create_agent")
+        config = merge_configs(ensure_config(config), {"callbacks": [run.observer]})
+        source = super().astream(run.with_message_ids(input), config, **options)
+        assert inspect.isasyncgen(source)
+        try:
+            while True:
+                with _inside(run):  # The caller's own code between two chunks does not belong to the run.
+                    chunk = await anext(source, source)
+                if chunk is source:
+                    break
+                yield chunk
+        except GraphInterrupt:  # A sub-agent passes its interrupt to its parent.
+            run.wait_for_decisions()
+            raise
+        except BaseException as error:
+            run.fail(error)
+            with _inside(run):
+                await source.aclose()
+            raise
+        await run.conclude()
+
+
+@contextlib.contextmanager
+def _inside(run: Run) -> Iterator[None]:
+    previous = inside_agent.get()
+    inside_agent.set(True)
+    try:
+        with run.active(), tracing_context(enabled=False) if replaying() else contextlib.nullcontext():
+            yield
+    finally:
+        inside_agent.set(previous)

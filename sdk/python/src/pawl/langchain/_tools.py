@@ -1,0 +1,267 @@
+"""Runs tools as steps or as function code."""
+
+import contextlib
+import copy
+import functools
+import inspect
+from collections import Counter
+from collections.abc import Callable
+from dataclasses import fields, replace
+from typing import Any
+
+from langchain.agents.middleware import AgentMiddleware, ToolCallRequest
+from langchain_core.callbacks import BaseCallbackHandler
+from langchain_core.messages import BaseMessage, ToolMessage, message_to_dict, messages_from_dict
+from langchain_core.tools import BaseTool, ToolException
+from langchain_core.tools import tool as create_tool
+from langgraph.errors import GraphInterrupt
+from langgraph.runtime import Runtime
+from langgraph.types import Command
+from pydantic import BaseModel, ValidationError, create_model
+
+from pawl._agents import records
+from pawl._agents.approved_arguments import copy_arguments, refuse_changed_arguments
+from pawl._agents.context import context_digest
+from pawl._agents.exact_types import pack_value, unpack_value
+from pawl._agents.isolation import isolate
+from pawl._agents.objects import is_equal
+from pawl._agents.steps import Record, context_lock, in_function_code, runs_in_function, snapshot_context, tool_scope
+from pawl._agents.tool_calls import tool_calls
+from pawl._agents.tool_errors import error_record, raise_terminal_of, reaches_framework, restore_error
+from pawl._agents.tool_step import call_tool_step, receive_tool_record
+from pawl._context import NEEDS_IN_FUNCTION
+from pawl._errors import DefectAfterEffect, Terminal
+from pawl._in_function import declared_errors_of, in_function
+from pawl._replay.future import enter
+from pawl._replay.langgraph import inside_agent
+from pawl._targets import Target
+from pawl.langchain._run import Run, active_run, tool_effects
+
+PACKAGES = ("langchain", "langchain_core", "langgraph", "langsmith")
+_FIELDS = ("artifact", "additional_kwargs", "response_metadata")  # of a ToolMessage, beside its content
+
+
+def as_tool(tool: Any) -> Any:
+    """Converts a callable as the framework would. A step or a function becomes a tool that is function code."""
+    if isinstance(tool, dict | BaseTool):
+        return tool
+    return create_tool(_awaiting(tool) if isinstance(tool, Target) else tool)
+
+
+def _awaiting(target: Any) -> Any:
+    @functools.wraps(target, updated=())
+    async def call(**arguments: Any) -> Any:
+        return await result if inspect.isawaitable(result := target(**arguments)) else result
+
+    return in_function(call)
+
+
+def _body(tool: Any) -> Any:
+    return getattr(tool, "coroutine", None) or getattr(tool, "func", None)
+
+
+def is_function_code(tool: Any) -> bool:
+    return runs_in_function(tool) or runs_in_function(_body(tool))
+
+
+def tool_input(call: Any) -> Record:
+    return {"id": call["id"], "name": call["name"], "arguments": call["args"]}
+
+
+def validated_arguments(tool: Any, arguments: Record, raises: bool = False) -> Record | None:
+    """Returns the values that the tool would get from the model, or None if they are invalid or unknown."""
+    if not (isinstance(schema := tool.args_schema, type) and issubclass(schema, BaseModel)):
+        return None
+    injected = frozenset(schema.model_fields.keys() - tool.tool_call_schema.model_fields.keys())
+    try:
+        values = _without(schema, injected).model_validate(copy.deepcopy(arguments))
+    except ValidationError:
+        if raises:
+            raise
+        return None
+    return {name: value for name, value in values if name not in injected}
+
+
+@functools.lru_cache(1024)
+def _without(schema: type[BaseModel], names: frozenset[str]) -> type[BaseModel]:
+    optional: Record = dict.fromkeys(names, (Any, None))
+    return create_model(schema.__name__, __base__=schema, **optional) if names else schema
+
+
+class ToolSteps(AgentMiddleware[Any, Any, Any]):
+    """The innermost middleware for tool calls."""
+
+    def wrap_tool_call(self, request: ToolCallRequest, handler: Any) -> Any:
+        return handler(request)
+
+    async def awrap_tool_call(self, request: ToolCallRequest, handler: Any) -> Any:
+        if (run := active_run()) is None:
+            return await handler(request)
+        if proxy := request.tool and request.tool.model_copy():
+            vars(proxy)["ainvoke"] = functools.partial(_invoke, run, request)
+        with tool_scope():
+            result = await handler(request.override(tool=proxy) if proxy else request)
+        run.pending.pop(request.tool_call["id"] or "", None)
+        response_id = next((m.id for m in reversed(request.state["messages"]) if m.type == "ai"), "")
+        for message in _answers(result, request.tool_call["id"]):  # The framework has drawn random ids.
+            message.id = f"{response_id}-{request.tool_call['id']}"
+        return result
+
+
+def _answers(result: Any, call_id: str | None) -> list[ToolMessage]:
+    if isinstance(result, Command) and isinstance(result.update, dict):
+        result = result.update.get("messages")
+    items = [m for item in result for m in _answers(item, call_id)] if isinstance(result, list) else [result]
+    return [item for item in items if isinstance(item, ToolMessage) and item.tool_call_id == call_id]
+
+
+async def _invoke(run: Run, request: ToolCallRequest, call: Record, config: Any) -> Any:
+    """Replaces the tool's ainvoke. The framework has added the injected arguments to the call."""
+    tool, input = request.tool, tool_input(request.tool_call)
+    assert tool is not None
+    current = validated_arguments(tool, input["arguments"], raises=not tool.handle_validation_error)
+    tool_calls().start(input["id"], tool.name)
+    approved = tool_calls().arguments.restore(input, lambda: current) or {}
+    changed = {name: value for name, value in approved.items() if not is_equal(value, (current or {})[name])}
+    if _body(tool) is None and (changed or is_function_code(tool)):
+        refuse_changed_arguments(f"call {input['id']}", input, "Pawl can restore them only for a tool from @tool")
+    if is_function_code(tool) and not records.has_finished_step(input):
+        return await _run_in_function(run, tool, input, changed, call, config)
+    tool = _with_arguments(tool, lambda arguments: arguments | copy_arguments(changed)) if changed else tool
+    runtime = request.runtime
+    async with context_lock(runtime.context):
+        snapshot = snapshot_context(run.steps, runtime.context, tool.name)
+
+        async def attempt(tokens: Counter[str]) -> Record:
+            context = snapshot.for_attempt()
+            outcome, updates = await _run_in_step(tool, call, config, runtime, context, tokens)
+            record = records.tool_record(tool.name, lambda: _encode(outcome, updates))
+            return record | {"context": changes} if (changes := snapshot.changes(context)) else record
+
+        if is_function_code(tool):
+            record = await receive_tool_record(run.steps, input, await records.replay_step(input))
+        else:
+            declared = (*declared_errors_of(tool, _body(tool)), ToolException)
+            record = await call_tool_step(run.steps, input, declared, lambda t: isolate(lambda: attempt(t), PACKAGES)())
+        snapshot.apply(record.get("context", {}))
+    for update in _unpack(record.get("updates", []), tool.name):
+        runtime.stream_writer(update)
+    return _decode(record, input)
+
+
+def _with_arguments(tool: Any, convert: Callable[[Record], Record]) -> Any:
+    """Returns a copy of a tool whose body gets the converted arguments."""
+    body = _body(tool)
+
+    async def call_async(*args: Any, **arguments: Any) -> Any:
+        with raise_terminal_of(body), tool_scope() if in_function_code() else contextlib.nullcontext():
+            result = body(*args, **convert(arguments))
+            return await result if inspect.isawaitable(result) else result
+
+    wrap = functools.wraps(body, updated=())
+    if tool.coroutine or is_function_code(tool):
+        return tool.model_copy(update={"coroutine": wrap(call_async)})
+    return tool.model_copy(update={"func": wrap(lambda *args, **arguments: body(*args, **convert(arguments)))})
+
+
+async def _run_in_function(run: Run, tool: Any, input: Record, changed: Record, call: Record, config: Any) -> Any:
+    def start(arguments: Record) -> Record:
+        inside_agent.set(False)  # The body has its own task.
+        own = {name: value for name, value in arguments.items() if name in tool.args}
+        return arguments | tool_calls().pin_arguments(input, own | copy_arguments(changed))
+
+    await records.start_function_tool(run.steps, input)
+    effects: list[str] = []
+    tool_effects.set(effects)
+    try:
+        return await _with_arguments(tool, start).ainvoke(call, config)
+    except (GraphInterrupt, ValidationError) as error:
+        if effects and not isinstance(error, declared_errors_of(tool, _body(tool))):
+            branch, event = enter("an agent"), "calls interrupt" if isinstance(error, GraphInterrupt) else "fails"
+            problem = f"the tool {tool.name} {event} after its call {effects[0]}, which the framework would repeat"
+            branch.machine.abort(branch, f"{problem}; wait with pawl.aio.wait_for, and catch a ValidationError")
+        raise
+
+
+async def _run_in_step(
+    tool: Any, call: Record, config: Any, runtime: Any, context: Any, tokens: Counter[str]
+) -> tuple[Any, list[Any]]:
+    """Returns the tool's result or its declared error, and its stream updates. The tool cannot reach the function."""
+    updates: list[Any] = []
+    members = {"context": context, "stream_writer": updates.append, "store": getattr(runtime.store, "original", None)}
+    settings = {k: replace(v, **members) if isinstance(v, Runtime) else v for k, v in config["configurable"].items()}
+    public = {k: v for k, v in settings.items() if isinstance(v, Runtime) or not k.startswith(("__", "checkpoint_"))}
+    own_config = {"configurable": public, "metadata": config["metadata"], "callbacks": [_Meter(tokens)]}
+    before = context_digest(state := copy.deepcopy(runtime.state))
+    replacements = {id(runtime.state[name]): state[name] for name in state} | {id(runtime.state): state}
+    replacements |= {id(runtime.store): members["store"], id(None): None}
+    replacements[id(runtime)] = replace(runtime, state=state, config=own_config, **members)
+    arguments = {name: replacements.get(id(value), value) for name, value in call["args"].items()}
+    try:
+        outcome = await tool.ainvoke(call | {"args": arguments}, own_config)
+    except Exception as error:
+        if isinstance(error, KeyError) and str(error).startswith("'__pregel"):
+            message = f"the tool {tool.name} is a step, so it cannot call interrupt; add @pawl.in_function to it"
+            raise Terminal(message, type=NEEDS_IN_FUNCTION) from None
+        if not reaches_framework(error):
+            raise
+        outcome = error_record(error)
+    if context_digest(state) != before:
+        problem = f"the tool {tool.name} has run, but a replay could not restore its change to the agent's state"
+        raise DefectAfterEffect(f"{problem}; return Command(update=...) instead", type="InvalidContext")
+    return outcome, updates
+
+
+class _Meter(BaseCallbackHandler):
+    """Counts the tokens of the models and sub-agents that run inside a tool step."""
+
+    run_inline = True
+
+    def __init__(self, tokens: Counter[str]) -> None:
+        self._tokens = tokens
+
+    def on_llm_end(self, response: Any, **_: Any) -> None:
+        for generations in response.generations:
+            if usage := getattr(getattr(generations[0], "message", None), "usage_metadata", None):
+                self._tokens.update(input=usage["input_tokens"], output=usage["output_tokens"])
+
+
+def _encode(outcome: Any, updates: list[Any]) -> Record:
+    record = {"updates": _pack(updates)} if updates else {}
+    if not isinstance(outcome, ToolMessage):
+        return record | (outcome if isinstance(outcome, dict) else {"output": None, "commands": _pack(outcome)})
+    record |= {"modelError": outcome.content} if outcome.status == "error" else records.text_record(outcome.content)
+    extras = {name: value for name in _FIELDS if (value := getattr(outcome, name)) not in (None, {})}
+    return record | {"message": _pack(extras)} if extras else record
+
+
+def _decode(record: Record, input: Record) -> Any:
+    if "error" in record:
+        raise restore_error(record, input["name"])
+    if "commands" in record:
+        return _unpack(record["commands"], input["name"])
+    content = record["modelError"] if "modelError" in record else records.recorded_text(record)
+    extras = {"status": "error" if "modelError" in record else "success", "name": input["name"]}
+    extras |= _unpack(record["message"], input["name"]) if "message" in record else {}
+    return ToolMessage(records.format_object(content), tool_call_id=input["id"], **extras)
+
+
+def _pack(value: Any) -> Any:
+    """Converts commands, messages and other data to JSON. Raises TypeError if a value would change."""
+    if isinstance(value, BaseMessage):
+        return {"message": _pack(message_to_dict(value))}
+    if isinstance(value, Command):
+        return {"command": _pack({field.name: getattr(value, field.name) for field in fields(value)})}
+    if type(value) is dict and all(isinstance(key, str) for key in value):
+        return {"members": {key: _pack(item) for key, item in value.items()}}
+    return [_pack(item) for item in value] if type(value) is list else pack_value(value)
+
+
+def _unpack(data: Any, tool: str) -> Any:
+    if isinstance(data, list):
+        return [_unpack(item, tool) for item in data]
+    if "message" in data:
+        return messages_from_dict([_unpack(data["message"], tool)])[0]
+    if "command" in data:
+        return Command(**_unpack(data["command"], tool))
+    return {k: _unpack(v, tool) for k, v in data["members"].items()} if "members" in data else unpack_value(data, tool)
