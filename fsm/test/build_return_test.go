@@ -48,13 +48,29 @@ func TestRollbackReturnsTakenNames(t *testing.T) {
 	}
 }
 
+func TestSuccessiveTakeoversAreRolledBackOneByOne(t *testing.T) {
+	for _, order := range [][]string{{"bank/1", "shop/1"}, {"shop/1", "bank/1"}} {
+		w := takenByShop(t, "")
+		w.deploy("bank/1", "k.v1")
+		w.tick(1000)
+		w.must(buildWith("bank/2", "k.v1", "f.v1"))
+		w.must(&command.PromoteBuild{Build: "bank/2", Percent: 100, Take: true})
+		for _, name := range order {
+			w.tick(1000)
+			w.must(&command.PromoteBuild{Build: name, Percent: 100})
+		}
+		w.run("f.v1")
+		w.wantDocuments("1")
+	}
+}
+
 // A new build that removes a taken function must not revive the former owner's code and triggers.
 func TestNewBuildReturnsATakenFunctionOnlyOnRequest(t *testing.T) {
 	w := takenByShop(t, "")
 	wantRejected(t, w.do(&command.PromoteBuild{Build: "shop/2", Percent: 100, Release: []string{"f"}}), command.Malformed, "promote a build without it")
 	wantRejected(t, w.do(&command.PromoteBuild{Build: "shop/2", Percent: 100, Release: []string{"typo"}}), command.Malformed, "does not own")
 	w.deploy("shop/3", "g.v1")
-	wantRejected(t, w.do(&command.StartExecution{Name: "f", Input: []byte(`{}`)}), command.Conflict, "no promoted build")
+	wantRejected(t, w.do(&command.StartExecution{Name: "f", Input: []byte(`{}`)}), command.Conflict, "pawl build promote shop/3 --release f")
 	w.must(&command.PromoteBuild{Build: "shop/3", Percent: 100, Release: []string{"f"}})
 	w.run("f.v1")
 }

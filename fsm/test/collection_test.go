@@ -90,6 +90,9 @@ func TestCollectedQueueCanBePausedByName(t *testing.T) {
 	w.tick(oneMonth)
 	w.wantQueues("")
 	wantRejected(t, w.do(&command.PauseQueue{Queue: "ue:pay"}), command.NotFound, "not found")
+	if info, ok := view.Snapshot(w.a).Queue("eu:pay"); !ok || info.Ready != 0 || info.Paused {
+		t.Fatalf("got %+v and %t, want an empty queue", info, ok)
+	}
 	w.must(&command.ResumeQueue{Queue: "us:pay"})
 	for _, name := range []command.Queue{"eu:pay", "eu:f.v1", "shop/1@us:f.v1"} {
 		w.must(&command.PauseQueue{Queue: name})

@@ -243,6 +243,11 @@ func NotPromotedReason(s *state.State, p *def.Plan, version int32, app string) s
 			newest, registered = name, b.Registered
 		}
 	}
+	if o, _ := s.Owners.Get(state.CodeName{Name: p.Name}); len(o.Takeovers) > 0 {
+		a, _ := s.Applications.Get(app)
+		text = command.Join(text, "; to return the name to its owner from before --take, run `pawl build promote ", a.Current, " --release ", p.Name, "`")
+		return command.Join(text, ", or else promote a build that declares it")
+	}
 	if newest == "" {
 		return command.Join(text, "; deploy a build that declares it and run `pawl build promote`")
 	}

@@ -96,9 +96,9 @@ func claimNames(s *state.State, c *command.PromoteBuild, before state.Applicatio
 				"; rename it, or add --take to `pawl build promote ", c.Build, "` to receive its new work")
 		}
 		if former, ok := taken[n]; ok {
-			o.TakenFrom, o.TakenAt = former, s.Now
+			o.Takeovers = withTakeover(o.Takeovers, state.Takeover{At: s.Now, From: former})
 		} else if o.Application != app {
-			o.TakenFrom, o.TakenAt = "", 0
+			o.Takeovers = nil
 		}
 		if o.Application = app; full && !n.Step && o.Baseline == nil {
 			o.Baseline = plainDeclaration(s, n.Name)

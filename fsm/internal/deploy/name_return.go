@@ -12,6 +12,13 @@ import (
 // application could not run them, and their former owner can. A step that both declare returns only with Release,
 // because its former owner may have been shut down after the takeover.
 
+// maxTakeovers limits the successive transfers of one name that rollbacks can reverse.
+const maxTakeovers = 8
+
+func withTakeover(earlier []state.Takeover, t state.Takeover) []state.Takeover {
+	return append(slices.Clone(earlier[max(0, len(earlier)+1-maxTakeovers):]), t)
+}
+
 // formerOwners returns the names that a promotion with Take would transfer, each with its owner: an application, or ""
 // for the workers without a build.
 func formerOwners(s *state.State, c *command.PromoteBuild) map[state.CodeName]string {
@@ -42,7 +49,7 @@ func RolledBackNames(s *state.State, c *command.PromoteBuild) (names []state.Cod
 	}
 	b, _ := s.Builds.Get(current)
 	for n, o := range s.Owners.All() {
-		if o.Application == app && b.Promoted != 0 && b.Promoted < o.TakenAt {
+		if o.Application == app && b.Promoted != 0 && len(o.Takeovers) > 0 && b.Promoted < o.Takeovers[len(o.Takeovers)-1].At {
 			names = append(names, n)
 		}
 	}
@@ -68,22 +75,24 @@ func releasedNames(s *state.State, c *command.PromoteBuild) (names []state.CodeN
 	return names, nil
 }
 
-// returnName gives a name back to the application from which it was taken, if that still declares it, and otherwise to
+// returnName gives a name back to the most recent of its former applications that still declares it, and otherwise to
 // the workers without a build. A function gets the settings, triggers and tools of that owner.
 func returnName(s *state.State, n state.CodeName) *command.Rejection {
-	o, owned := s.Owners.Get(n)
-	if !owned {
-		return nil
-	}
+	o, _ := s.Owners.Get(n)
 	current := build.NoBuildOf(o.Application)
-	if a, _ := s.Applications.Get(o.TakenFrom); build.PromotedBuildHas(s, o.TakenFrom, n) {
-		s.Owners.Put(n, state.NameOwner{Application: o.TakenFrom, Baseline: o.Baseline})
-		current = a.Current
-		for _, name := range build.Promoted(s, o.TakenFrom) {
-			recordPrivateSteps(s, name)
+	s.Owners.Drop(n)
+	for i, t := range slices.Backward(o.Takeovers) {
+		if t.From == "" {
+			break
 		}
-	} else {
-		s.Owners.Drop(n)
+		if a, _ := s.Applications.Get(t.From); t.From != o.Application && build.PromotedBuildHas(s, t.From, n) {
+			s.Owners.Put(n, state.NameOwner{Application: t.From, Baseline: o.Baseline, Takeovers: append([]state.Takeover(nil), o.Takeovers[:i]...)})
+			current = a.Current
+			for _, name := range build.Promoted(s, t.From) {
+				recordPrivateSteps(s, name)
+			}
+			break
+		}
 	}
 	if n.Step {
 		return nil

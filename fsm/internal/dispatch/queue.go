@@ -179,7 +179,9 @@ func PauseAllQueues(s *state.State, c *command.PauseDispatch) (command.Result, *
 // pauseWithBuilds pauses or resumes a queue and its versions in all builds. A version that was paused under its own
 // name stays paused.
 func pauseWithBuilds(s *state.State, name command.Queue, paused bool) (command.Result, *command.Rejection) {
-	recreateDeletedQueue(s, name)
+	if MayBeDeletedQueue(s, name) {
+		InternQueue(s, name, "")
+	}
 	if q, ok := s.FindQueue(name); ok && q.Build != "" {
 		if !paused && build.PlainNameIsPaused(s, q) {
 			return command.Result{}, command.Reject(command.Conflict, "queue ", command.Quote(string(q.PlainName())), " is paused in all builds; run `pawl queue resume ", string(q.PlainName()), "`")

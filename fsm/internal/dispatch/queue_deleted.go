@@ -23,17 +23,17 @@ func RecordDeletedQueue(s *state.State, name command.Queue) {
 	s.DeletedQueues = string(filter)
 }
 
-// recreateDeletedQueue creates the queue with a name, if the collection may have deleted it.
-func recreateDeletedQueue(s *state.State, name command.Queue) {
+// MayBeDeletedQueue reports whether a name has no queue, and the collection may have deleted one.
+func MayBeDeletedQueue(s *state.State, name command.Queue) bool {
 	if _, exists := s.FindQueue(name); exists || len(s.DeletedQueues) != deletedQueuesSize || name.BuildPrefix() == "" {
-		return
+		return false
 	}
 	for _, bit := range deletedQueueBits(name) {
 		if s.DeletedQueues[bit/8]&(1<<(bit%8)) == 0 {
-			return
+			return false
 		}
 	}
-	InternQueue(s, name, "")
+	return true
 }
 
 func deletedQueueBits(name command.Queue) [2]uint64 {

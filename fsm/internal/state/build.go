@@ -184,9 +184,20 @@ func compareCodeName(a, b CodeName) int {
 type NameOwner struct {
 	Application string
 	// Baseline has the triggers and tools from before a current build first declared the function, and is nil until then.
-	Baseline  *command.BuildFunction
-	TakenAt   types.Millis // when a promotion with Take transferred the name from another owner, or 0
-	TakenFrom string       // that application, or "" for the workers without a build
+	Baseline *command.BuildFunction
+	// Takeovers lists the transfers of the name by promotions with Take, oldest first. It is never changed in place.
+	Takeovers []Takeover
+}
+
+// Takeover records the owner from whom a name was taken. From is "" for the workers without a build.
+type Takeover struct {
+	At   types.Millis
+	From string
+}
+
+func (t *Takeover) fields(f *store.Codec) {
+	store.Signed(f, 1, &t.At)
+	store.Str(f, 2, &t.From)
 }
 
 func nameOwnerFields(f *store.Codec, n *CodeName, o *NameOwner) {
@@ -194,8 +205,7 @@ func nameOwnerFields(f *store.Codec, n *CodeName, o *NameOwner) {
 	f.Flag(2, &n.Step)
 	store.Str(f, 3, &o.Application)
 	store.Optional(f, 4, &o.Baseline, (*command.BuildFunction).DeclaredFields)
-	store.Signed(f, 5, &o.TakenAt)
-	store.Str(f, 6, &o.TakenFrom)
+	store.List(f, 5, &o.Takeovers, (*Takeover).fields)
 }
 
 // RecordedProgram is a program whose workers have connected without a build. It is never changed in place.

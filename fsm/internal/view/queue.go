@@ -29,9 +29,12 @@ type QueueInfo struct {
 	Concurrency, Rate, RateSeconds, Permits int
 }
 
-// Queue gives the state of a queue.
+// Queue returns the state of a queue. The collected queue of a domain counts as empty.
 func (v View) Queue(name command.Queue) (QueueInfo, bool) {
 	q, ok := StateOf(v).FindQueue(name)
+	if !ok && dispatch.MayBeDeletedQueue(StateOf(v), name) {
+		return QueueInfo{Queue: name, Paused: StateOf(v).DispatchPaused, Permits: dispatch.Unlimited.Free}, true
+	}
 	if !ok {
 		return QueueInfo{}, false
 	}
