@@ -183,7 +183,7 @@ func (c *Context) checkInputFields(input string, t reflect.Type, decodeErr error
 	var problem string
 	switch changes := declared.compare(parseExact(unwrap(withoutTriggerMetadata(input), t)), c.origins.Input); {
 	case len(changes.unknown) > 0:
-		problem = fmt.Sprintf("this code does not know the field %s, and %s is missing; declare both fields, or roll back", listNames(changes.unknown), listNames(changes.missing))
+		problem = fmt.Sprintf("this code does not know the field %s, and %s is missing; declare both fields and use the old one if it is set, or roll back", listNames(changes.unknown), listNames(changes.missing))
 	case decodeErr != nil && changes.incompatible:
 		problem = fmt.Sprintf("%v; accept the old input, or roll back", decodeErr)
 	default:

@@ -66,7 +66,8 @@ export function inputProblem(text: string, format: Format, origins = '', error =
     return data
   })
   const prefix = 'the input was written for other code'
-  if (changes?.unknown.size) return `${prefix}: ${changes.names()}; declare both fields, or roll back`
+  const advice = 'declare both fields and use the old one if it is set, or roll back'
+  if (changes?.unknown.size) return `${prefix}: ${changes.names()}; ${advice}`
   return error && changes?.incompatible ? `${prefix}: ${error}; accept the old input, or roll back` : undefined
 }
 

@@ -44,7 +44,8 @@ def input_problem(signature: Signature, text: str, origins: str, forward_only: b
     text = join_object({name: value for name, value in members.items() if name not in METADATA_NAMES})
     changes = _Changes(signature.input.parse(text, strict=True), signature.input.shape, earlier, forward_only)
     if changes.unknown:
-        return f"the input was written for other code: {changes.names()}; declare both fields, or roll back"
+        advice = "declare both fields and use the old one if it is set, or roll back"
+        return f"the input was written for other code: {changes.names()}; {advice}"
     if changes.incompatible:
         try:
             signature.arguments(text)
