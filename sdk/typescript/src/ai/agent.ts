@@ -17,6 +17,8 @@ import type { Usage } from './usage.js'
 
 export interface AgentSteps {
   name: string
+  /** The options of the first declaration, which a later one may only repeat. */
+  options: object
   recordPrompts: boolean
   publish: DurableOptions['publish']
   /** The names of the steps for which the user has set retries, totalTimeout or onError. */

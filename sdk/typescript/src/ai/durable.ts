@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import * as ai from 'ai'
 import { raisesErrors } from '../call-options.js'
 import type { StepOptions } from '../declarations.js'
@@ -124,8 +125,8 @@ export function durable<Tools extends ai.ToolSet = Record<never, never>>(
   return validated(durable, `agent ${name}`, () => {
     checkShortName('agent', name)
     checkSettings(settings)
-    if (options && agents.has(name))
-      throw new TypeError('it is already declared, and only the first call can set options')
+    if (options && agents.has(name) && !isDeepStrictEqual(options, agents.get(name)?.options))
+      throw new TypeError('it is already declared, and only the first call can set options; omit them, or repeat them')
     const { model, telemetry, experimental_download, onLanguageModelCallStart } = settings
     const tools = Object.entries(settings.tools ?? {}) as [string, ai.Tool][]
     const agent = agents.get(name) ?? declare(name, tools, options ?? {})
@@ -251,6 +252,7 @@ function declare(name: string, tools: [string, ai.Tool][], options: DurableOptio
   return {
     name,
     recordPrompts: options.recordPrompts ?? false,
+    options,
     publish: options.publish,
     ownLimits,
     // A deployment may change the model or the prompt, also in a strict function.

@@ -202,7 +202,8 @@ function outputFormatOf({ responseFormat }: ModelParams): string | undefined {
 function reportUnobserved(run: AgentRun, agent: AgentSteps): Promise<never> | undefined {
   const problem =
     'Pawl cannot record the end of this run or apply its transforms; use generateText, streamText or ToolLoopAgent ' +
-    'with all settings that durable returns, and do not replace or disable their telemetry'
+    'with all settings that durable returns, and do not replace or disable their telemetry; replace generateObject ' +
+    'and streamObject with the setting output'
   return run.activation.config.strict ? run.refuse(`agent ${agent.name}: ${problem}`) : void run.warn(agent, problem)
 }
 

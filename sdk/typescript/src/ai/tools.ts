@@ -68,8 +68,8 @@ class DelayedError {
  * compensation or run another durable agent. Every replay runs it again, so its I/O belongs in steps.
  *
  * In a classic function, an error that it throws ends the agent's run, so return a problem as the result. In a
- * forward-only function, the model receives `Terminal`, also that of a step, and the errors that {@link raises} declares.
- * A timeout, a cancellation or the failure of a call with `onError` ends the run. A bug stalls the function.
+ * forward-only function, the model receives the tool's own `Terminal`, and the errors that {@link raises} declares. A
+ * failed call ends the run, because the model could repeat the tool's earlier effects. A bug stalls the function.
  *
  * @returns A marked copy of the tool.
  * @throws `TypeError` if the tool has no `execute` function.
@@ -136,7 +136,8 @@ function checkContextEarly(agent: AgentSteps, name: string, tool: Tool): Tool {
 
 function unrecordable(step: string, path: string): string {
   const advice =
-    'keep state in plain objects and arrays, and wrap clients, functions and read-only values with untracked()'
+    'keep state in plain objects and arrays, and wrap clients, functions and read-only values with untracked(); ' +
+    'a replay creates an untracked value again, so store the id of any resource that it opens as data'
   return `${step}: Pawl cannot record changes to ${path}; ${advice}`
 }
 
@@ -218,13 +219,14 @@ async function callInFunction(call: ToolCall): Promise<unknown> {
   try {
     return await finalOutput(call.execute(call.input, call.options), onYield)
   } catch (error) {
-    return routeError(call, error, selectError(call.tool, error))
+    // After a failed call in a longer tool, the model could repeat the tool's earlier effects.
+    const isStep = spec in Object(call.tool.execute)
+    return routeError(call, error, isStep ? terminalOfCall(run.activation, error) : selectError(call.tool, error))
   }
 }
 
 /** Passes an error of a forward-only function's tool to the framework, stalls on a bug, or ends the run. */
-function routeError({ run: { activation } }: ToolCall, error: unknown, selected?: Error): Promise<never> {
-  const raised = selected ?? terminalOfCall(activation, error)
+function routeError({ run: { activation } }: ToolCall, error: unknown, raised: Error | undefined): Promise<never> {
   if (raised) throw new RaisedForModel(raised)
   if (!isBug(error)) throw error
   activation.stallOnBug(error)
@@ -251,7 +253,7 @@ function callStep(step: Spec, call: ToolCall): Promise<ToolRecord> {
     } catch (error) {
       if (!forwardOnly || !(error instanceof StepFailed) || !(slot instanceof Call)) throw error
       await chargeUsage(call, Object(decode(slot.record.output || '{}', {})).delegatedUsage)
-      return routeError(call, error)
+      return routeError(call, error, terminalOfCall(run.activation, error))
     }
     const record = unmarshal<ToolRecord>(stored)
     restoreJsonText(record)

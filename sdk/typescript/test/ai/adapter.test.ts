@@ -592,7 +592,8 @@ test('unsupported features are refused by name, before any request', async (t) =
   assert.throws(() => durable('a', { model, tools }, { tools: { np: {} } as never }), /np is not .* are nap/)
   assert.throws(() => durable('a', {} as never), /model must be a language model/)
   const settings = durable('strict', { model, tools })
-  assert.throws(() => durable('strict', { model }, {}), /only the first call can set options/)
+  assert.throws(() => durable('strict', { model }, { publish: 'live' }), /only the first call can set options/)
+  for (let i = 0; i < 2; i++) durable('repeated', { model }, { publish: 'off' })
   let extra = {}
   const { run } = serve(t, async () => (await ai.generateText({ ...settings, prompt, ...extra })).text)
   for (const [message, overrides] of [

@@ -35,7 +35,6 @@ testModes('the framework gets Terminal and declared errors, with their classes',
     findInFunction: inFunction(raises(throwing(new NotFound(details)), NotFound)),
     pay: throwing(declined),
     payInFunction: raises(inFunction(throwing(declined)), NotFound),
-    payWithStep: inFunction(toolOf((input) => charge(input))),
     step: ai.tool({ inputSchema, execute: charge }),
   }
   const calls = Object.fromEntries(Object.keys(tools).map((tool) => [tool, order]))
@@ -59,11 +58,11 @@ testModes('the framework gets Terminal and declared errors, with their classes',
   const terminal = ['Declined', { cents: 5 }]
   assert.deepEqual(await run.result(), {
     ...{ find: 0, findInFunction: 0 },
-    ...{ pay: terminal, payInFunction: terminal, payWithStep: terminal, step: terminal },
+    ...{ pay: terminal, payInFunction: terminal, step: terminal },
   })
   assert.deepEqual(
     toolResults()?.map((text) => text.replace(/^\w+: /, '')),
-    [...Array(2).fill('o-7 does not exist'), ...Array(4).fill('no funds')],
+    [...Array(2).fill('o-7 does not exist'), ...Array(3).fill('no funds')],
   )
   const [{ output } = { output: {} }] = await attemptsOf(run, `${name}.tool.find`)
   assert.match(JSON.stringify(output), /"type":"NotFound"/)
@@ -106,6 +105,20 @@ test('a failure of a call with onError ends the run instead of reaching the mode
     return errors
   })
   assert.deepEqual([await run(), requests.length], [['timed out', 'timed out'], 2])
+})
+
+test('a refused step in a longer tool ends the run, so the model cannot repeat its payment', async (t) => {
+  const { model, requests } = await scriptedModel(t, [payCall])
+  let payments = 0
+  const charge = pawl.step('first_charge', () => ++payments)
+  const ship = pawl.step('refused_shipment', () => Promise.reject(new pawl.Terminal('sold out')))
+  const agent = new ai.ToolLoopAgent(
+    durable('longer', { model, tools: { pay: inFunction(toolOf(() => charge().then(() => ship()))) } }),
+  )
+  const { run } = serveForwardOnly(t, () =>
+    agent.generate({ prompt }).catch((error) => error instanceof pawl.StepFailed),
+  )
+  assert.deepEqual([await run(), payments, requests.length], [true, 1, 1])
 })
 
 test('a bug in a tool that is function code stalls, even if the caller catches errors', async (t) => {
