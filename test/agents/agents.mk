@@ -17,8 +17,8 @@ AGENTS_PYTEST = $(AGENTS_ENV) $(if $(shell $(LOOPBACK_ONLY) echo available 2>/de
 
 # These files run in further processes. The storage tests are slow, and a sandbox serves at most 256 declarations.
 AGENTS_SECOND = $(patsubst %,$(AGENTS)/test_%.py,storage recorded_values tool_values mcp_server differential_openai differential_pydantic)
-AGENTS_THIRD = $(patsubst %,$(AGENTS)/test_%.py,forward_only openai_runs pydantic_runs ordinary_patterns langchain)
-AGENTS_FOURTH = $(patsubst %,$(AGENTS)/test_%.py,declared_rules differential_forward)
+AGENTS_THIRD = $(patsubst %,$(AGENTS)/test_%.py,forward_only openai_runs pydantic_runs differential_forward)
+AGENTS_FOURTH = $(patsubst %,$(AGENTS)/test_%.py,declared_rules ordinary_patterns langchain repeated_tools)
 agents-test:
 	$(AGENTS_PYTEST) $(AGENTS_SECOND) & second=$$!; $(AGENTS_PYTEST) $(AGENTS_THIRD) & third=$$!; \
 	  $(AGENTS_PYTEST) $(AGENTS_FOURTH) & fourth=$$!; \

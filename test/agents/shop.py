@@ -143,6 +143,7 @@ def openai_add(ctx: agents.RunContextWrapper[Basket], item: str, price: str) -> 
 
 
 @agents.function_tool(name_override="complain", failure_error_function=lambda _, error: str(error))
+@pawl.raises(ValueError)
 def openai_complain() -> str:
     raise ValueError("no such order")
 

@@ -121,9 +121,18 @@ def review(state, runtime):
         interrupt("publish?")
 
 
+cashier = create_agent(langchain_model(), [note, pay], middleware=[HumanInTheLoopMiddleware({"pay": True})])
+
+
+@pawl.in_function
+async def delegate() -> str:
+    """Runs a sub-agent that needs an approval."""
+    return (await cashier.ainvoke({"messages": "Pay"}))["messages"][-1].text
+
+
 agent = create_agent(
     langchain_model(),
-    [pay, meet, promote, tamper, fetch, asks_in_step, asks, sinks, book, note],
+    [pay, meet, promote, tamper, fetch, asks_in_step, asks, sinks, book, note, delegate],
     name="chain",
     publish="checked",
     middleware=[review, read_store, HumanInTheLoopMiddleware({"pay": True})],
@@ -204,6 +213,14 @@ def test_an_approval_survives_a_deployment_and_belongs_to_its_execution(sandbox,
     decide(run, {"decisions": [decision]})
     assert (run.result(), [amount for amount, _ in effects], streamed_texts(run)) == ("done", paid, ["done"])
     assert [message["role"] for message in model.requests[-1]["messages"]] == ["user", "assistant", "tool"]
+
+
+def test_a_sub_agent_resumes_after_its_approval(sandbox):
+    model.play(call("delegate"), call("note", text="once"), call("pay", payment={"amount": 10}), "paid", "done")
+    run = start(sandbox, last_text)
+    decide(run, {"decisions": [{"type": "approve"}]})
+    assert (run.result(), effects[0], [amount for amount, _ in effects[1:]]) == ("done", "once", [10])
+    assert (len(model.requests), streamed_texts(run)) == (5, ["done"])
 
 
 def test_checked_publishes_nothing_before_the_last_middleware_has_finished(sandbox):
@@ -308,7 +325,7 @@ def test_a_tool_may_interrupt_only_before_its_first_step(sandbox):
     decide(run, "yes")
     assert (run.result(), effects, model.tool_results()) == ("done", ["effect"], ["yes"])
     model.play(call("asks", early=False), "done")
-    assert "calls interrupt after its call chain_note" in stall_of(start(sandbox, last_text))
+    assert "would repeat the call chain_note after an interrupt" in stall_of(start(sandbox, last_text))
     model.play(call("asks_in_step"), "done")
     assert "add @pawl.in_function" in stall_of(start(sandbox, last_text))
 
@@ -339,13 +356,14 @@ def test_a_classic_function_is_refused(sandbox):
 @pytest.mark.parametrize(
     ("options", "reason"),
     [
+        ({}, "a second agent without a name"),
         ({"checkpointer": InMemorySaver()}, "ExecutionSaver"),
         ({"middleware": [ModelFallbackMiddleware(langchain_model())]}, "on_error"),
     ],
 )
 def test_unsupported_options_are_refused(options, reason):
     with pytest.raises(TypeError, match=reason):
-        create_agent(langchain_model(), name="refused", **options)
+        create_agent(langchain_model(), **options)
 
 
 def test_the_agent_runs_as_usual_outside_a_function():

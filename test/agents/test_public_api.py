@@ -22,6 +22,8 @@ DOCUMENTED = {
     "langgraph.store.base.SearchItem",
     "langgraph.store.memory.InMemoryStore",
     "pydantic_ai.exceptions",
+    "pydantic_ai.exceptions.ToolFailedError",
+    "pydantic_ai.exceptions.ToolRetryError",
     "pydantic_ai.models.Model",
     "pydantic_ai.models.StreamedResponse",
     "pydantic_ai.models.wrapper.WrapperModel",

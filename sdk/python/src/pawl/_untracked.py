@@ -18,8 +18,8 @@ def untracked(value: T) -> T:
     """Marks an object in an agent's context, such as a client or a cache, and returns it.
 
     Tools share the object, and Pawl does not record it. A replay therefore does not restore changes to it, so the
-    function's own code must not depend on them. Put the object directly into a field, as in
-    `Deps(http=pawl.untracked(client))`, or pass it as the whole context.
+    function's own code must not depend on them. If a tool opens a resource that later tools need, store its id as data.
+    Put the object directly into a field, as in `Deps(http=pawl.untracked(client))`, or pass it as the whole context.
     """
     if isinstance(value, str | int | float | None) or (type(value) is tuple and not value):
         return value  # Python reuses these objects, and they are recordable.

@@ -40,7 +40,8 @@ def _members(context: Any) -> dict[Any, Any] | None:
         return fields_of(context)
     if isinstance(context, tuple | frozenset):
         return dict(enumerate(context))
-    if isinstance(context, BaseModel | SimpleNamespace) or type(context).__new__ is object.__new__:
+    constructor: object = type(context).__new__
+    if isinstance(context, BaseModel | SimpleNamespace) or constructor is object.__new__:
         found = attributes(context)
         private = found.pop("__pydantic_private__", {})
         found.pop("__orig_class__", None)

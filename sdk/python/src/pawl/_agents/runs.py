@@ -13,6 +13,7 @@ from pawl._agents.context import context_digest
 from pawl._agents.outputs import ChangedOutput, output_record, restore_output
 from pawl._agents.records import prompt_hash
 from pawl._agents.run_history import RunHistory, RunOrder
+from pawl._agents.single_run import enclosing_runs
 from pawl._agents.steps import (
     AgentSteps,
     Record,
@@ -217,6 +218,8 @@ class _Runs:
     def observe(self, branch: Branch, call: Call, promise: Promise) -> None:
         if call.kind == VALUE or call.ref_tag == _USAGE_TAG or (call.closure is not None and call.name.endswith(".io")):
             return
+        for tool_run in enclosing_runs.get() if call.kind in EFFECTS else ():
+            tool_run.effects.append(promise)
         innermost = run = None if call.kind in INSTANT else current_run()
         while run is not None:
             if not run.ended:

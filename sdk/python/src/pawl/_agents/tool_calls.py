@@ -1,12 +1,14 @@
 """Stalls a function if a deployment changes whether one of its earlier tool calls runs."""
 
+import contextlib
 import json
 from collections import Counter
 from collections.abc import Iterable
 from typing import NoReturn
 
 from pawl._agents.approved_arguments import ApprovedArguments, Validate
-from pawl._agents.steps import Record
+from pawl._agents.single_run import ToolRun, check_results, single_run
+from pawl._agents.steps import Record, is_forward_only
 from pawl._calls import _recorded, invocation_of
 from pawl._payload import digest, digest_value, encode
 from pawl._replay.future import enter
@@ -32,6 +34,7 @@ class ToolCalls:
     def skipped(self, ids: Iterable[str]) -> Record:
         """Returns the members for the record of a model step that receives the results of these calls."""
         keys = [self._key(id) for id in ids if id in self._requests]
+        check_results(keys)
         started = [key for key in keys if key in self._started]
         return {_SKIPPED: [key for key in keys if key not in started], _STARTED: started} if keys else {}
 
@@ -48,6 +51,15 @@ class ToolCalls:
             _stall(f"the agent now accepts the call {key} of the tool {tool}, but the model has received its rejection")
         self._started.add(key)
 
+    def single_run(self, input: Record) -> contextlib.AbstractContextManager[ToolRun]:
+        """Returns the block in which a tool runs, including its step."""
+        return single_run(self._key(input["id"]), input)
+
+    def hold_arguments(self, input: Record, validate: Validate) -> None:
+        """Records the arguments of any call in a forward-only function, because a hook may wait for its approval."""
+        if is_forward_only():
+            self.arguments.record(self._key(input["id"]), input, validate)
+
     def pin_arguments(self, input: Record, arguments: Record) -> Record:
         """Returns the arguments for a tool that runs as function code, which are those of its first start."""
         return self.arguments.pin(self._key(input["id"]), input, arguments)
@@ -63,6 +75,10 @@ class ToolCalls:
             if key in self._recorded_starts or digest_value(input, encode(input)) in unused:
                 _stall(f"the call {key} of the tool {input['name']} now needs approval, but it has already run")
         _recorded(name, True)
+
+    def record_decision(self, ids: Iterable[str]) -> None:
+        """Records which calls one decision applies to, and their order."""
+        _recorded(f"{APPROVAL_PREFIX}{digest(json.dumps([self._key(id) for id in ids])):x}", True)
 
     def _key(self, id: str) -> str:
         return id if self._requests[id] == 1 else f"{id}#{self._requests[id]}"

@@ -15,6 +15,7 @@ from pawl._agents.object_details import qualified_name
 from pawl._agents.objects import is_data
 from pawl._agents.provider_errors import Rejected
 from pawl._agents.shared_data import attributes
+from pawl._agents.single_run import allow_repeat, lose_result
 from pawl._agents.steps import Record, in_function_code, is_forward_only
 from pawl._context import NEEDS_IN_FUNCTION
 from pawl._errors import Defect, PawlError, StepFailed, Terminal
@@ -45,6 +46,13 @@ def reaches_framework(error: BaseException) -> bool:
     return isinstance(error, declared)
 
 
+def note_function_error(error: BaseException, declared: Classes) -> None:
+    """Notes whether a tool in function code may run again after it has raised an error."""
+    previous = declared_errors.set(declared)
+    (allow_repeat if reaches_framework(error) else lose_result)()
+    declared_errors.reset(previous)
+
+
 def is_refused_mcp_request(error: BaseException | None) -> bool:
     """Reports whether an MCP server has rejected a request without running its tool."""
     details = getattr(error, "error", error)
@@ -52,8 +60,8 @@ def is_refused_mcp_request(error: BaseException | None) -> bool:
 
 
 def is_mcp_error(error: BaseException | None) -> bool:
-    """Compares the class name, because the MCP client is an optional dependency and has renamed the class."""
-    return type(error).__name__.upper() == "MCPERROR"
+    """Compares class names, because the MCP client is an optional dependency and has renamed the class."""
+    return any(cls.__name__.upper() == "MCPERROR" for cls in type(error).__mro__)
 
 
 @contextlib.contextmanager
@@ -96,7 +104,8 @@ def restore_error(record: Record, tool: str) -> Exception:
         branch = enter("an agent")
         reason = f"the tool {tool} has raised {details['class']}, but this code lacks that class; restore it"
         branch.machine.abort(branch, reason, mismatch=True)
-    data = details[MASKED_KEY] if isinstance(details.get(MASKED_KEY), dict) else {}  # A recording has a placeholder.
+    stored = details.get(MASKED_KEY)
+    data = stored if isinstance(stored, dict) else {}  # A recording has a placeholder.
     arguments = [_unpack(item, tool, name) for item in data.get("arguments", [{"value": message}])]
     members = {key: _unpack(item, tool, f"{name}.{key}") for key, item in data.get("attributes", {}).items()}
     return _create(classes[-1], arguments, message, members)

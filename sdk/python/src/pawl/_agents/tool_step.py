@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable, Iterator
 from pawl._agents.billing import Bill
 from pawl._agents.records import check_tool_result
 from pawl._agents.runs import charge_delegated
+from pawl._agents.single_run import allow_repeat
 from pawl._agents.steps import AgentSteps, Record, call_step, is_forward_only, usage_record
 from pawl._agents.tool_errors import Classes, declared_errors
 from pawl._context import current_tool
@@ -39,6 +40,7 @@ async def call_tool_step(steps: AgentSteps, input: Record, declared: Classes, ru
     try:
         record = await call_step(steps.tool(name), closure, input)
     except StepFailed as failure:
+        allow_repeat()  # The application has asked for this error, or an operator has supplied it.
         if forward_only and isinstance(failure.data, dict):
             await charge_delegated(steps, failure.data, input["id"])
         raise
@@ -48,6 +50,8 @@ async def call_tool_step(steps: AgentSteps, input: Record, declared: Classes, ru
 async def receive_tool_record(steps: AgentSteps, input: Record, record: Record) -> Record:
     """Checks the record of a tool step, and charges the tokens of its sub-agents."""
     check_tool_result(input["name"], record)
+    if "output" not in record:
+        allow_repeat()
     await charge_delegated(steps, record, input["id"])
     return record
 

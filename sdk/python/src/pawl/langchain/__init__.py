@@ -6,9 +6,11 @@ The function must be a forward-only async def function, so use `ainvoke`, `astre
 runs in every replay. Put its effects into steps, and implement the async variants of its `wrap_` hooks. The calls of a
 middleware's own `model`, as for a summary, become model steps too.
 
-The function gets each response and each tool's custom stream updates when that call has finished. Call `interrupt` in a
-middleware, or in a tool with `pawl.in_function` before the tool's first step. LangGraph generates the ids of interrupts
-and of a rejected call's message, so they differ in each replay. Do not pass them to a step or a signal.
+The function gets each response and each tool's custom stream updates when that call has finished. A stream without a
+finish reason counts as broken, unless the model has `require_finish_signal=False`.
+
+Call `interrupt` in a middleware or in a tool with `pawl.in_function`, before its first step. LangGraph generates the
+ids of interrupts and of a rejected call's message, so they differ in each replay. Do not pass them to a step.
 
 A store is used in steps, so function code must call its async methods. Middleware gets the errors of a model as
 `StepFailed`, and only with `model_step={"on_error": "raise"}`.
@@ -18,6 +20,7 @@ The adapter refuses these features:
 - Any other LangGraph graph, also as the parent of an agent. Write its control flow as function code.
 - A checkpointer other than `ExecutionSaver`, and a cache.
 - A model that is not a `BaseChatModel`, and `ModelFallbackMiddleware` without `on_error`.
+- `publish="checked"` with a `response_format`, because middleware that redacts a message leaves the parsed copy.
 """
 
 from pawl._agents.steps import StepOptions

@@ -2,6 +2,7 @@
 
 import contextlib
 import inspect
+import itertools
 from collections.abc import AsyncGenerator, Iterator, Sequence
 from typing import Any
 
@@ -15,23 +16,25 @@ from langsmith import tracing_context
 
 from pawl._agents import steps as shared
 from pawl._agents.publication import Mode, check_mode, refuse_undeclared_stream
+from pawl._agents.single_run import enclosing_runs
 from pawl._agents.steps import AgentSteps, StepOptions, Unsupported, in_function_code
 from pawl._calls import replaying
 from pawl._inline import InlineStep
 from pawl._replay.langgraph import avoid_eager_tasks, inside_agent
-from pawl.langchain._memory import check_memory, recorded_store
+from pawl.langchain._memory import ExecutionSaver, check_memory, recorded_store
 from pawl.langchain._model import ModelSteps, record_models_of
 from pawl.langchain._run import Run, Settings
 from pawl.langchain._tools import ToolSteps, as_tool, is_function_code
 
 avoid_eager_tasks()
+_unnamed = itertools.count()
 
 
 def create_agent(
     model: Any,
     tools: Sequence[Any] | None = None,
     *,
-    name: str,
+    name: str | None = None,
     publish: Mode | None = None,
     record_prompts: bool = False,
     model_step: StepOptions | None = None,
@@ -46,8 +49,8 @@ def create_agent(
     Args:
         model: A chat model or its name.
         tools: The agent's tools. They may include steps and functions.
-        name: The agent's name, and the prefix of its step names.
-        publish: What each run sends to the execution's stream: "checked" sends the final output after all middleware,
+        name: The agent's name, and the prefix of its step names. One agent may omit it, and has the prefix "agent".
+        publish: What each run sends to the execution's stream: "checked" sends the last message after all middleware,
             "live" sends the model's raw text as it arrives, and "off" sends nothing. The stream mode "messages" needs
             this option. A run inside another run sends nothing.
         record_prompts: Whether the input of each model step contains the new messages of its turn.
@@ -64,7 +67,9 @@ def create_agent(
     falls_back = any(isinstance(item, ModelFallbackMiddleware) for item in middleware)
     if falls_back and not (model_step or {}).get("on_error"):
         raise Unsupported("a fallback for a model call that waits", 'set model_step={"on_error": "raise"}')
-    settings = Settings(AgentSteps(name, model_step, tool_step), check_mode(publish), record_prompts)
+    if name is None and next(_unnamed):
+        raise Unsupported("a second agent without a name", "set name, so that the agents have different steps")
+    settings = Settings(AgentSteps(name or "agent", model_step, tool_step), check_mode(publish), record_prompts)
     tools = [as_tool(tool) for tool in tools or ()]
     for item in middleware:
         record_models_of(item)
@@ -118,32 +123,38 @@ class _DurableGraph(CompiledStateGraph[Any, Any, Any, Any]):
         if run.streams and run.mode is None:
             refuse_undeclared_stream(self.get_name(), "create_agent")
         config = merge_configs(ensure_config(config), {"callbacks": [run.observer]})
+        # A sub-agent that shares its parent's checkpointer resumes after an interrupt, and does not repeat its calls.
+        savers = (isinstance(value, ExecutionSaver) for value in config.get("configurable", {}).values())
+        resumes = self.checkpointer in (None, True) and any(savers)
         source = super().astream(run.with_message_ids(input), config, **options)
         assert inspect.isasyncgen(source)
         try:
             while True:
-                with _inside(run):  # The caller's own code between two chunks does not belong to the run.
+                with _inside(run, resumes):  # The caller's own code between two chunks does not belong to the run.
                     chunk = await anext(source, source)
                 if chunk is source:
                     break
                 yield chunk
-        except GraphInterrupt:  # A sub-agent passes its interrupt to its parent.
+        except GraphInterrupt as error:  # A sub-agent passes its interrupt to its parent.
+            run.observer.interrupts = error.args[0]
             run.wait_for_decisions()
             raise
         except BaseException as error:
             run.fail(error)
-            with _inside(run):
+            with _inside(run, resumes):
                 await source.aclose()
             raise
         await run.conclude()
 
 
 @contextlib.contextmanager
-def _inside(run: Run) -> Iterator[None]:
-    previous = inside_agent.get()
+def _inside(run: Run, resumes: bool) -> Iterator[None]:
+    previous, runs = inside_agent.get(), enclosing_runs.get()
     inside_agent.set(True)
+    enclosing_runs.set(() if resumes else runs)
     try:
         with run.active(), tracing_context(enabled=False) if replaying() else contextlib.nullcontext():
             yield
     finally:
         inside_agent.set(previous)
+        enclosing_runs.set(runs)

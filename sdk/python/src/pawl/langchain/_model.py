@@ -50,9 +50,15 @@ class ModelSteps(AgentMiddleware[Any, Any, Any]):
             return await handler(request)
         if not isinstance(request.model, BaseChatModel):
             raise Unsupported(f"the model class {type(request.model).__name__}", "select a chat model in a middleware")
+        if request.response_format and run.mode == "checked":  # PIIMiddleware redacts only the message.
+            raise Unsupported('publish="checked" with a response_format', 'use "off", and return the checked output')
+        # Without a finish signal, the framework would complete the arguments of a truncated stream.
+        model = request.model.model_copy(
+            update={"require_finish_signal": request.model.require_finish_signal is not False}
+        )
         token = _request.set(request)
         try:
-            response = await handler(request.override(model=_make_recorded(request.model.model_copy())))
+            response = await handler(request.override(model=_make_recorded(model)))
         finally:
             _request.reset(token)
         for index, message in enumerate(response.result[1:]):  # Structured output adds messages with random ids.
@@ -130,6 +136,8 @@ async def _call_step(run: Run, model: Any, messages: list[BaseMessage], options:
         tools = {getattr(tool, "name", None): tool for tool in request.tools}
         calls = [(tool_input(call), tools[call["name"]]) for call in message.tool_calls if call["name"] in tools]
         run.pending = {i["id"]: (i, functools.partial(validated_arguments, tool, i["arguments"])) for i, tool in calls}
+        for pending in run.pending.values():
+            tool_calls().hold_arguments(*pending)
     return message
 
 
@@ -141,6 +149,8 @@ async def _stream(model: Any, messages: list[BaseMessage], options: Record, live
         for block in chunk.content_blocks if live else ():
             if block["type"] in ("text", "reasoning") and (delta := block.get(block["type"])):
                 await emit_delta(block["type"], delta)
+    for call in getattr(total, "tool_call_chunks", ()):  # The framework would complete them, even at the token limit.
+        json.loads(call["args"] or "{}", strict=False)
     return message_chunk_to_message(total or AIMessageChunk(content=""))
 
 

@@ -1,23 +1,24 @@
 """The state of one run of an agent in a function."""
 
-import contextvars
 import functools
+from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from langchain_core.messages import AIMessage, convert_to_messages
+from langchain_core.messages import convert_to_messages
+from langchain_core.runnables import ensure_config
 from langgraph.callbacks import GraphCallbackHandler
+from langgraph.errors import GraphInterrupt
+from langgraph.types import Interrupt
 
 from pawl._agents.approved_arguments import Validate
-from pawl._agents.publication import Mode, publish, text_of
+from pawl._agents.publication import Mode, publish
 from pawl._agents.runs import AgentRun, current_run
 from pawl._agents.steps import AgentSteps, Record
 from pawl._agents.tool_calls import tool_calls
 from pawl._calls import uuid
 from pawl._in_function import raise_if_canceled
+from pawl._replay.future import enter
 from pawl._replay.records import EFFECTS, Call, Promise
-
-# The reference names of the effects that the running in_function tool has called.
-tool_effects: contextvars.ContextVar[list[str] | None] = contextvars.ContextVar("pawl.tool_effects", default=None)
 
 
 class Settings(NamedTuple):
@@ -37,8 +38,8 @@ class Run(AgentRun):
 
     def observe(self, call: Call, promise: Promise, nested: bool) -> None:
         super().observe(call, promise, nested)
-        if not nested and call.kind in EFFECTS and promise.record and (effects := tool_effects.get()) is not None:
-            effects.append(promise.record.ref)
+        if call.kind in EFFECTS and promise.record is not None and not call.name.endswith(".io"):
+            self.observer.effects.setdefault(_task_of(ensure_config().get("metadata")), promise.record.ref)
 
     def with_message_ids(self, input: Any) -> Any:
         """Gives the input's messages ids that are the same in every replay. The framework would draw random ones."""
@@ -52,37 +53,56 @@ class Run(AgentRun):
     def wait_for_decisions(self) -> None:
         for input, validate in self.pending.values():
             tool_calls().require_approval(input, validate)
+        for value in (item.value for item in self.observer.interrupts or () if isinstance(item.value, dict)):
+            # The decisions of HumanInTheLoopMiddleware apply by position, so a changed rule could move them.
+            if actions := [(action.get("name"), action.get("args")) for action in value.get("action_requests", ())]:
+                calls = [input for input, _ in self.pending.values()]
+                tool_calls().record_decision(
+                    c["id"] for a in actions for c in calls if (c["name"], c["arguments"]) == a
+                )
         self.pause(self.pending)
 
     async def conclude(self) -> None:
         """Records the end of the run, and publishes its checked output."""
         raise_if_canceled()  # A middleware may have turned the cancellation into a message.
-        if self.observer.interrupted:
+        if self.observer.interrupts is not None:
             return self.wait_for_decisions()
         self.finish(self.structured_response)
-        state = self.observer.state if isinstance(self.observer.state, dict) else {}
-        if (output := state.get("structured_response")) is None and state.get("messages"):
-            last = state["messages"][-1]
-            output = last.text if isinstance(last, AIMessage) or last.type == "tool" else None
-        if self.mode == "checked" and (text := text_of(output)):
-            await publish(self.steps, self.last_ref, [("text", str(text))])
+        if self.mode == "checked" and (last := self.observer.state["messages"][-1]).type in ("ai", "tool"):
+            await publish(self.steps, self.last_ref, [("text", str(last.text))])
 
 
 def active_run() -> Run | None:
     return run if isinstance(run := current_run(), Run) else None
 
 
+def _task_of(metadata: Any) -> str:
+    """Identifies the run of a node. The framework repeats that run from its start after an interrupt."""
+    return str((metadata or {}).get("langgraph_checkpoint_ns"))
+
+
 class _Observer(GraphCallbackHandler):
     """Learns how a run ends, whichever stream mode its caller has selected."""
 
     run_inline = True
-    interrupted, root, state = False, None, None
 
-    def on_chain_start(self, *_: Any, run_id: Any, **__: Any) -> None:
-        self.root = self.root or run_id
+    def __init__(self) -> None:
+        self.state: Any = None
+        self.interrupts: Sequence[Interrupt] | None = None
+        self.effects: dict[str, str] = {}  # the first call of each task
+        self._tasks: dict[Any, str] = {}  # by run id; the first one is the root
+
+    def on_chain_start(self, *_: Any, run_id: Any, metadata: Any = None, **__: Any) -> None:
+        self._tasks[run_id] = _task_of(metadata)
 
     def on_chain_end(self, outputs: Any, *, run_id: Any, **_: Any) -> None:
-        self.state = outputs if run_id == self.root else self.state
+        self.state = outputs if run_id == next(iter(self._tasks)) else self.state
+
+    def on_chain_error(self, error: BaseException, *, run_id: Any, **_: Any) -> None:
+        if isinstance(error, GraphInterrupt) and (ref := self.effects.get(self._tasks.get(run_id, ""))):
+            advice = "move that call after the interrupt, or wait with pawl.aio.wait_for"
+            enter("an agent").machine.stall(f"LangGraph would repeat the call {ref} after an interrupt; {advice}")
 
     def on_interrupt(self, event: Any) -> None:
-        self.interrupted |= event.run_id == self.root
+        if event.run_id == next(iter(self._tasks)):
+            self.interrupts = event.interrupts

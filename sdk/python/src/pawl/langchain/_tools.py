@@ -14,7 +14,6 @@ from langchain_core.callbacks import BaseCallbackHandler
 from langchain_core.messages import BaseMessage, ToolMessage, message_to_dict, messages_from_dict
 from langchain_core.tools import BaseTool, ToolException
 from langchain_core.tools import tool as create_tool
-from langgraph.errors import GraphInterrupt
 from langgraph.runtime import Runtime
 from langgraph.types import Command
 from pydantic import BaseModel, ValidationError, create_model
@@ -27,15 +26,20 @@ from pawl._agents.isolation import isolate
 from pawl._agents.objects import is_equal
 from pawl._agents.steps import Record, context_lock, in_function_code, runs_in_function, snapshot_context, tool_scope
 from pawl._agents.tool_calls import tool_calls
-from pawl._agents.tool_errors import error_record, raise_terminal_of, reaches_framework, restore_error
+from pawl._agents.tool_errors import (
+    error_record,
+    note_function_error,
+    raise_terminal_of,
+    reaches_framework,
+    restore_error,
+)
 from pawl._agents.tool_step import call_tool_step, receive_tool_record
 from pawl._context import NEEDS_IN_FUNCTION
 from pawl._errors import DefectAfterEffect, Terminal
 from pawl._in_function import declared_errors_of, in_function
-from pawl._replay.future import enter
 from pawl._replay.langgraph import inside_agent
 from pawl._targets import Target
-from pawl.langchain._run import Run, active_run, tool_effects
+from pawl.langchain._run import Run, active_run
 
 PACKAGES = ("langchain", "langchain_core", "langgraph", "langsmith")
 _FIELDS = ("artifact", "additional_kwargs", "response_metadata")  # of a ToolMessage, beside its content
@@ -99,7 +103,7 @@ class ToolSteps(AgentMiddleware[Any, Any, Any]):
             return await handler(request)
         if proxy := request.tool and request.tool.model_copy():
             vars(proxy)["ainvoke"] = functools.partial(_invoke, run, request)
-        with tool_scope():
+        with tool_calls().single_run(tool_input(request.tool_call)), tool_scope():
             result = await handler(request.override(tool=proxy) if proxy else request)
         run.pending.pop(request.tool_call["id"] or "", None)
         response_id = next((m.id for m in reversed(request.state["messages"]) if m.type == "ai"), "")
@@ -141,7 +145,7 @@ async def _invoke(run: Run, request: ToolCallRequest, call: Record, config: Any)
         if is_function_code(tool):
             record = await receive_tool_record(run.steps, input, await records.replay_step(input))
         else:
-            declared = (*declared_errors_of(tool, _body(tool)), ToolException)
+            declared = _declared_errors(tool)
             record = await call_tool_step(run.steps, input, declared, lambda t: isolate(lambda: attempt(t), PACKAGES)())
         snapshot.apply(record.get("context", {}))
     for update in _unpack(record.get("updates", []), tool.name):
@@ -171,16 +175,15 @@ async def _run_in_function(run: Run, tool: Any, input: Record, changed: Record, 
         return arguments | tool_calls().pin_arguments(input, own | copy_arguments(changed))
 
     await records.start_function_tool(run.steps, input)
-    effects: list[str] = []
-    tool_effects.set(effects)
     try:
         return await _with_arguments(tool, start).ainvoke(call, config)
-    except (GraphInterrupt, ValidationError) as error:
-        if effects and not isinstance(error, declared_errors_of(tool, _body(tool))):
-            branch, event = enter("an agent"), "calls interrupt" if isinstance(error, GraphInterrupt) else "fails"
-            problem = f"the tool {tool.name} {event} after its call {effects[0]}, which the framework would repeat"
-            branch.machine.abort(branch, f"{problem}; wait with pawl.aio.wait_for, and catch a ValidationError")
+    except Exception as error:
+        note_function_error(error, _declared_errors(tool))
         raise
+
+
+def _declared_errors(tool: Any) -> tuple[type[Exception], ...]:
+    return (*declared_errors_of(tool, _body(tool)), ToolException)
 
 
 async def _run_in_step(
@@ -192,7 +195,7 @@ async def _run_in_step(
     settings = {k: replace(v, **members) if isinstance(v, Runtime) else v for k, v in config["configurable"].items()}
     public = {k: v for k, v in settings.items() if isinstance(v, Runtime) or not k.startswith(("__", "checkpoint_"))}
     own_config = {"configurable": public, "metadata": config["metadata"], "callbacks": [_Meter(tokens)]}
-    before = context_digest(state := copy.deepcopy(runtime.state))
+    before = context_digest(state := copy.deepcopy(runtime.state)), context_digest(public)
     replacements = {id(runtime.state[name]): state[name] for name in state} | {id(runtime.state): state}
     replacements |= {id(runtime.store): members["store"], id(None): None}
     replacements[id(runtime)] = replace(runtime, state=state, config=own_config, **members)
@@ -206,9 +209,9 @@ async def _run_in_step(
         if not reaches_framework(error):
             raise
         outcome = error_record(error)
-    if context_digest(state) != before:
-        problem = f"the tool {tool.name} has run, but a replay could not restore its change to the agent's state"
-        raise DefectAfterEffect(f"{problem}; return Command(update=...) instead", type="InvalidContext")
+    if (context_digest(state), context_digest(public)) != before:
+        problem = f"the tool {tool.name} has run, but a replay could not restore its change to the state or config"
+        raise DefectAfterEffect(f"{problem}; return Command(update=...), or use the context", type="InvalidContext")
     return outcome, updates
 
 

@@ -9,7 +9,7 @@ import json
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from types import SimpleNamespace
-from typing import Any
+from typing import Any, cast
 
 import agents
 from agents import FunctionTool
@@ -19,7 +19,13 @@ from agents.tool_context import ToolContext
 from pawl._agents.approved_arguments import copy_arguments
 from pawl._agents.steps import Record, in_function_code
 from pawl._agents.tool_calls import tool_calls
-from pawl._agents.tool_errors import declared_errors, is_refused_mcp_request, raise_terminal_of, reaches_framework
+from pawl._agents.tool_errors import (
+    declared_errors,
+    is_refused_mcp_request,
+    note_function_error,
+    raise_terminal_of,
+    reaches_framework,
+)
 from pawl._errors import Failure, PawlError
 from pawl._replay.branches import current_branch
 
@@ -60,6 +66,8 @@ class Invoker:
                 raise
             if not self._in_function and declared_errors.get() is not None and not reaches_framework(TimeoutError()):
                 raise Failure(f"the tool has timed out after {tool.timeout_seconds:g} s", type="TimeoutError") from None
+            if self._in_function:
+                note_function_error(TimeoutError(), declared_errors.get() or ())
             return Outcome(failed=True, output=await self._timeout_message(context))
         except Exception:
             if outcome.error is None:
@@ -149,6 +157,15 @@ def body_of(tool: FunctionTool) -> Any:
     """Returns the function that was passed to function_tool, or None for any other tool."""
     body: Any = getattr(tool, "__wrapped__", None)
     return body if body is None or hasattr(body, "__name__") else body.__call__
+
+
+def validated_arguments(tools: list[agents.Tool], name: str | None, arguments: str | None) -> Record | None:
+    """Returns the arguments that a call would pass to the tool with a qualified name, or None if they are unknown."""
+    for tool in reversed(tools):
+        if isinstance(tool, FunctionTool) and tool.qualified_name == name:
+            validate = getattr(getattr(tool.on_invoke_tool, "__self__", tool.on_invoke_tool), "validate", None)
+            return None if validate is None else cast(Record | None, validate(arguments or ""))
+    return None
 
 
 def validation_changes(tool: FunctionTool, arguments: dict[str, Any]) -> bool:

@@ -2,6 +2,7 @@
 
 import contextlib
 import contextvars
+import functools
 import itertools
 from collections import Counter
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
@@ -16,7 +17,7 @@ from openai.types.responses import Response
 from pydantic import TypeAdapter
 
 from pawl._agents.provider_errors import raise_http_failures
-from pawl._agents.records import check_skipped_tools, prompt_hash
+from pawl._agents.records import check_skipped_tools, parse_object, prompt_hash
 from pawl._agents.runs import call_model, current_run
 from pawl._agents.steps import (
     AgentSteps,
@@ -31,6 +32,7 @@ from pawl._errors import Defect, Failure, StepFailed, Terminal
 from pawl._in_function import raise_if_canceled
 from pawl._payload import MASKED_KEY
 from pawl.openai_agents._events import DELTAS, OPTIONAL, rebuild_events
+from pawl.openai_agents._invocation import validated_arguments
 from pawl.openai_agents._json_text import format_items, parse_items
 from pawl.openai_agents._publication import Publication, current_publication
 from pawl.openai_agents._settings import current_cache_key, with_cache_key, without_conflicting_defaults
@@ -93,6 +95,11 @@ class ModelCalls:
         tool_calls().receive_response(record, skipped, ids)
         check_skipped_tools(self._steps, _unknown_tool_calls(response, options["tools"]))
         format_items(response["output"], record.get("jsonFormats", []))
+        for item in (item for item in response["output"] if item.get("type") == "function_call"):
+            name = ".".join(filter(None, (item.get("namespace"), item["name"])))
+            call = {"id": item["call_id"], "name": item["name"], "arguments": parse_object(item["arguments"] or "{}")}
+            validate = functools.partial(validated_arguments, options["tools"], name, item["arguments"])
+            tool_calls().hold_arguments(call, validate)
         return record
 
 

@@ -29,12 +29,12 @@ from pawl.openai_agents._copies import AgentCopies, output_guardrails
 from pawl.openai_agents._events import DELTAS
 from pawl.openai_agents._framework import sub_agent_arguments
 from pawl.openai_agents._hooks import check_hooks
+from pawl.openai_agents._invocation import validated_arguments
 from pawl.openai_agents._io import SessionReads, durable_session
 from pawl.openai_agents._model import DurableProvider, ModelCalls
 from pawl.openai_agents._nested import intercept
 from pawl.openai_agents._publication import Publication, current_publication, observed_guardrail
 from pawl.openai_agents._settings import cache_key, current_cache_key
-from pawl.openai_agents._tools import validated_arguments
 
 _RUN_ERRORS = (
     agents.MaxTurnsExceeded,
@@ -271,7 +271,8 @@ def _activate(run: AgentRun, publication: Publication, options: Record) -> Itera
 def _record_end(run: AgentRun, result: RunResult | RunResultStreaming) -> None:
     for item in result.interruptions:
         input = {"id": item.call_id, "name": item.name, "arguments": parse_object(item.arguments or "{}")}
-        tool_calls().require_approval(input, functools.partial(validated_arguments, item))
+        validate = functools.partial(validated_arguments, item.agent.tools, item.qualified_name, item.arguments)
+        tool_calls().require_approval(input, validate)
     if result.interruptions:
         run.pause([item.call_id or "" for item in result.interruptions])
     else:

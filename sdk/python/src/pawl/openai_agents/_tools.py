@@ -8,7 +8,7 @@ import typing
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import replace
-from typing import Any, cast
+from typing import Any
 
 import agents
 from agents import FunctionTool, RunConfig, RunContextWrapper, Usage
@@ -88,15 +88,6 @@ def durable_tool(steps: AgentSteps, tool: Any) -> Any:
     return _DurableTool(steps, tool, not needs_step(tool)).outer if isinstance(tool, FunctionTool) else tool
 
 
-def validated_arguments(call: agents.ToolApprovalItem) -> Record | None:
-    """Returns the arguments that an interrupted call would pass to its tool, or None if they are unknown."""
-    for tool in reversed(call.agent.tools):
-        if isinstance(tool, FunctionTool) and tool.qualified_name == call.qualified_name:
-            validate = getattr(getattr(tool.on_invoke_tool, "__self__", tool.on_invoke_tool), "validate", None)
-            return None if validate is None else cast(Record | None, validate(call.arguments or ""))
-    return None
-
-
 class _DurableTool:
     """The framework calls the outer tool in the function, and the outer tool runs the application's tool."""
 
@@ -124,9 +115,9 @@ class _DurableTool:
         return bool(await resolve(tool.needs_approval(context, arguments, call_id)))
 
     async def _invoke(self, context: ToolContext[Any], arguments: str) -> Any:
-        with tool_scope():
-            name = self._original.name
-            input = {"id": context.tool_call_id, "name": name, "arguments": parse_object(arguments or "{}")}
+        name = self._original.name
+        input = {"id": context.tool_call_id, "name": name, "arguments": parse_object(arguments or "{}")}
+        with tool_calls().single_run(input), tool_scope():
             if not self._in_function or body_of(self._original) is None:  # Otherwise validation comes first.
                 tool_calls().start(context.tool_call_id, name)
             approved = tool_calls().arguments.restore(input, lambda: self.validate(arguments))
@@ -137,12 +128,13 @@ class _DurableTool:
                 return (await self._invoker.invoke(context, arguments, approved, input)).output
             async with context_lock(context.context if self._takes_context else None):
                 snapshot = snapshot_context(self._steps, context.context, name)
-                strict = enter("an agent").machine.strict
+                strict, context = enter("an agent").machine.strict, copy.copy(context)
+                shared_usage, context.usage = context.usage, copy.deepcopy(context.usage)
                 attempt = functools.partial(self._attempt, context, arguments, approved, snapshot, strict)
                 record = await call_tool_step(self._steps, input, declared, attempt)
                 snapshot.apply(record.get("context", {}))
             if "runUsage" in record:
-                context.usage.add(USAGE.validate_python(record["runUsage"]))
+                shared_usage.add(USAGE.validate_python(record["runUsage"]))
             if "error" in record:
                 raise restore_error(record, name)
             return apply_tags(self._decode(record), record.get("exactTypes"), name)
@@ -162,7 +154,7 @@ class _DurableTool:
         tokens: Counter[str],
     ) -> Record:
         own = copy.copy(context)
-        own.context, own.usage = snapshot.for_attempt(), Usage()
+        own.context, own.usage = snapshot.for_attempt(), copy.deepcopy(context.usage)
         own.run_config = context.run_config and _nested_config(context.run_config)
         intercept_mcp_calls()
         failure, meter = None, TokenMeter()
@@ -175,10 +167,11 @@ class _DurableTool:
             failure = error_record(error)
         finally:
             # A tool that reports its usage includes the metered runs, so the sum would count them twice.
-            used = max(own.usage, meter.usage(), key=lambda usage: usage.input_tokens + usage.output_tokens)
+            added = _added_usage(context.usage, own.usage)
+            used = max(added, meter.usage(), key=lambda usage: usage.input_tokens + usage.output_tokens)
             tokens.update(input=used.input_tokens, output=used.output_tokens)
         name = self._original.name
-        return tool_record(name, lambda: (failure or self._record(outcome, strict)) | _changes(own, snapshot))
+        return tool_record(name, lambda: (failure or self._record(outcome, strict)) | _changes(own, snapshot, added))
 
     def _record(self, outcome: Outcome, strict: bool) -> Record:
         record = {"modelError": outcome.output} if outcome.failed else self._encode(outcome.output)
@@ -216,9 +209,18 @@ class _DurableTool:
             return decoder_of(Any)
 
 
-def _changes(own: ToolContext[Any], snapshot: ContextSnapshot) -> Record:
+def _changes(own: ToolContext[Any], snapshot: ContextSnapshot, usage: Usage) -> Record:
     record = {"context": changes} if (changes := snapshot.changes(own.context)) else {}
-    return record if own.usage == Usage() else record | {"runUsage": USAGE.dump_python(own.usage, mode="json")}
+    return record if usage == Usage() else record | {"runUsage": USAGE.dump_python(usage, mode="json")}
+
+
+def _added_usage(before: Usage, after: Usage) -> Usage:
+    def subtract(new: Any, old: Any) -> Any:
+        if isinstance(new, dict):
+            return {name: subtract(value, (old or {}).get(name)) for name, value in new.items()}
+        return new[len(old) :] if isinstance(new, list) else new and new - (old or 0)
+
+    return Usage() if after == before else USAGE.validate_python(subtract(*map(USAGE.dump_python, (after, before))))
 
 
 def _has_set(value: Any) -> bool:

@@ -17,9 +17,9 @@ with their original classes, and UI events always keep theirs. Database rows are
 that are not JSON as text. A generated default of the output is recorded only when the run ends, so do not pass it to a
 step from a validator.
 
-In a message history, a request has the timestamp of the run's start or of the preceding response. The exception is a
-tool result that ends a `run_stream`, whose timestamp changes in each replay. If you pass that history to a step, use
-`agent.run` with `PawlDurability(stream=True)` instead.
+In a message history, the arguments of a finished tool call are a dictionary, so that masks apply to them. A request has
+the timestamp of the run's start or of the preceding response. The exception is a tool result that ends a `run_stream`,
+whose timestamp changes in each replay. If you pass that history to a step, use `agent.run` with the option `publish`.
 
 The adapter refuses these features:
 

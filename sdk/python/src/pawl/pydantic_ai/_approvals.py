@@ -9,7 +9,7 @@ from pydantic_ai.capabilities import AbstractCapability, CapabilityOrdering
 from pydantic_ai.messages import ToolCallPart
 
 from pawl._agents.approved_arguments import copy_arguments
-from pawl._agents.steps import Record, in_function_code
+from pawl._agents.steps import Record, in_function_code, is_forward_only
 from pawl._agents.tool_calls import tool_calls
 from pawl.pydantic_ai._backend import tool_input
 from pawl.pydantic_ai._runs import active_run
@@ -39,7 +39,7 @@ def note_raw_arguments(call: ToolCallPart, args: Any) -> None:
 
 
 def approved_arguments(ctx: RunContext[Any], call: ToolCallPart, args: Record) -> Record:
-    """Returns the recorded arguments for an approved call. Any other call keeps its validated arguments.
+    """Returns the recorded arguments for an approved call, or for any call in a forward-only function.
 
     The record does not apply if override_args or a hook has changed the arguments, because an approver may do that.
     """
@@ -47,7 +47,8 @@ def approved_arguments(ctx: RunContext[Any], call: ToolCallPart, args: Record) -
     if run.edited_calls.pop(call.tool_call_id, False):
         run.validated_arguments.pop(call.tool_call_id, None)
         return args
-    if ctx.tool_call_approved:
-        return tool_calls().arguments.restore(tool_input(call), lambda: args) or args
+    tool_calls().hold_arguments(tool_input(call), lambda: args)
+    if ctx.tool_call_approved or is_forward_only():
+        args = tool_calls().arguments.restore(tool_input(call), lambda: args) or args
     run.validated_arguments[call.tool_call_id] = copy_arguments(args)  # A later hook may change them in place.
     return args

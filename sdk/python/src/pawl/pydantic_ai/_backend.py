@@ -77,7 +77,6 @@ step_stream: contextvars.ContextVar[StepStream] = contextvars.ContextVar("pawl.s
 
 Operation = DurableOperation[Any, Any, Any]
 _RECORD_KEYS = {"result": "output", "message": "modelError"}  # Pawl's names for the members of a tool's result
-_TIMEOUT = re.compile(r"Timed out after \S+ seconds\.")  # the ModelRetry with which the framework ends a slow tool
 _RUN_DECISIONS = (UsageLimitExceeded, ContentFilterError)  # The framework gets them from a sub-agent in any tool.
 _FRAMEWORK_KEYS = {ours: theirs for theirs, ours in _RECORD_KEYS.items()}
 
@@ -289,6 +288,11 @@ def _encode(operation: Operation, result: Any, strict: bool) -> Record:
     return record | {"types": types} if types else record
 
 
+def is_timeout(message: str) -> bool:
+    """Reports whether a request to retry is the one with which the framework ends a slow tool."""
+    return re.match(r"Timed out after \S+ seconds\.", message) is not None
+
+
 def _refuse_implicit_retry(record: Record, validates: bool) -> None:
     """Fails an attempt in a forward-only function if the framework would ask the model to repeat it after an error.
 
@@ -297,7 +301,7 @@ def _refuse_implicit_retry(record: Record, validates: bool) -> None:
     """
     if (declared := declared_errors.get()) is None:
         return
-    if _TIMEOUT.fullmatch(message := str(record.get("modelError"))) and not issubclass(TimeoutError, declared):
+    if is_timeout(message := str(record.get("modelError"))) and not issubclass(TimeoutError, declared):
         raise Failure(message, type="TimeoutError")
     if record.get("kind") == "validation_error" and not (validates or issubclass(ValidationError, declared)):
         problems = "; ".join(f"{'.'.join(map(str, item['loc']))}: {item['msg']}" for item in record["errors"])

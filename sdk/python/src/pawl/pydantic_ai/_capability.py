@@ -14,13 +14,21 @@ from pydantic_ai.durable_exec import (
     conversation_id_from_run_id,
     replay_scope,
 )
-from pydantic_ai.exceptions import AgentRunError, UnexpectedModelBehavior
+from pydantic_ai.exceptions import (
+    AgentRunError,
+    ModelRetry,
+    ToolFailed,
+    ToolFailedError,
+    ToolRetryError,
+    UnexpectedModelBehavior,
+)
 from pydantic_ai.external_events import ExternalEventWaiter
 from pydantic_ai.messages import ToolCallPart
 from pydantic_ai.models import Model
 from pydantic_ai.toolsets import AbstractToolset, DynamicToolset, ExternalToolset, FunctionToolset, WrapperToolset
 
 from pawl._agents.publication import Mode, check_mode
+from pawl._agents.single_run import allow_repeat
 from pawl._agents.steps import (
     AgentSteps,
     StepOptions,
@@ -30,16 +38,17 @@ from pawl._agents.steps import (
     runs_in_function,
     tool_scope,
 )
-from pawl._agents.tool_errors import raise_terminal_of
+from pawl._agents.tool_calls import tool_calls
+from pawl._agents.tool_errors import note_function_error, raise_terminal_of
 from pawl._calls import invocation_of, now, replaying, uuid
 from pawl._errors import Canceled, DefectAfterEffect
-from pawl._in_function import terminal_errors
+from pawl._in_function import declared_errors_of, terminal_errors
 from pawl._inline import InlineStep
 from pawl._replay.event_loop import DirectExecutor
 from pawl._replay.failures import defect_classes
 from pawl._targets import late_declarations
 from pawl.pydantic_ai._approvals import ApprovalRecorder, approved_arguments, note_raw_arguments
-from pawl.pydantic_ai._backend import Backend, current_call, parse_finished_calls, step_stream
+from pawl.pydantic_ai._backend import Backend, current_call, is_timeout, parse_finished_calls, step_stream, tool_input
 from pawl.pydantic_ai._delegation import intercept_sub_agents
 from pawl.pydantic_ai._external_events import CallbackWaiter
 from pawl.pydantic_ai._models import SharedModel, StepModel
@@ -209,17 +218,31 @@ class PawlDurability(BaseDurabilityCapability[Any]):
             return await super().wrap_tool_execute(ctx, call=call, **arguments)
         token = current_call.set(call)
         try:
-            with tool_scope():
+            with tool_calls().single_run(tool_input(call)), tool_scope():
                 arguments["args"] = await self.get_durable_operation_backend().start_tool(call, arguments["args"])
-                return await super().wrap_tool_execute(ctx, call=call, **arguments)
+                try:
+                    return await super().wrap_tool_execute(ctx, call=call, **arguments)
+                except (ModelRetry, ToolRetryError, ToolFailed, ToolFailedError) as signal:
+                    if not is_timeout(str(signal)) or issubclass(TimeoutError, self._declared_errors(call)):
+                        allow_repeat()
+                    raise
         finally:
             current_call.reset(token)
 
     async def on_tool_execute_error(self, ctx: RunContext[Any], *, call: ToolCallPart, **arguments: Any) -> Any:
         """Gives the application's hooks the Terminal of a tool that is a step."""
         sources = self.get_durable_operation_backend().sources_of(call)
-        with raise_terminal_of(sources[0].function if sources else None):
-            return await super().on_tool_execute_error(ctx, call=call, **arguments)
+        try:
+            with raise_terminal_of(sources[0].function if sources else None):
+                return await super().on_tool_execute_error(ctx, call=call, **arguments)
+        except Exception as error:
+            if in_function_code():
+                note_function_error(error, self._declared_errors(call))
+            raise
+
+    def _declared_errors(self, call: ToolCallPart) -> tuple[type[Exception], ...]:
+        tools = self.get_durable_operation_backend().sources_of(call)
+        return declared_errors_of(*tools, *(tool.function for tool in tools))
 
     async def wrap_output_process(self, ctx: RunContext[Any], **arguments: Any) -> Any:
         """Refuses an output function that the agent's declaration does not contain."""

@@ -1,0 +1,99 @@
+"""Lets one tool call of a model have its effects only once in a forward-only function.
+
+Hooks and middleware can run a tool again, or replace its outcome after a timeout. A second run would call the tool's
+steps with new idempotency keys, and so would a model that has received an error instead of the result.
+"""
+
+import contextlib
+import contextvars
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, field
+from typing import NoReturn
+
+from pawl._agents.approved_arguments import input_digest
+from pawl._agents.steps import Record, is_forward_only
+from pawl._calls import invocation_of
+from pawl._replay.future import enter
+from pawl._replay.records import Promise
+
+
+@dataclass
+class ToolRun:
+    """One run of a tool call.
+
+    Attributes:
+        effects: The steps and children that it has called. It is emptied if the tool declares that it may be repeated.
+        has_result: Whether the framework has received the tool's own result.
+    """
+
+    input: Record
+    effects: list[Promise] = field(default_factory=list)
+    has_result: bool = True
+
+    def describe(self) -> str:
+        ref = self.effects[0].record.ref if self.effects[0].record else ""
+        return f"the call {self.input['id']} of the tool {self.input['name']} has made the call {ref}"
+
+
+# The runs that the calling code belongs to, and that would repeat its calls. The innermost one is last.
+enclosing_runs: contextvars.ContextVar[tuple[ToolRun, ...]] = contextvars.ContextVar("pawl.tool_runs", default=())
+
+
+@contextlib.contextmanager
+def single_run(key: str, input: Record) -> Iterator[ToolRun]:
+    """Stalls if the call with this key has already had effects. Any error that leaves the block replaces its result."""
+    run, outer = ToolRun(input), enclosing_runs.get()
+    if not is_forward_only():
+        yield run
+        return
+    runs = _runs().setdefault(key, [])
+    for earlier in (item for item in runs if item.effects and input_digest(item.input) == input_digest(input)):
+        _stall(
+            f"{earlier.describe()}, and now runs again; do not retry or interrupt a tool after its first step, "
+            "because Pawl retries each step with its key"
+        )
+    runs.append(run)
+    enclosing_runs.set((*outer, run))
+    try:
+        yield run
+    except BaseException:
+        run.has_result = False
+        raise
+    finally:
+        enclosing_runs.set(outer)
+
+
+def allow_repeat() -> None:
+    """Notes that the running tool has ended with a signal or a declared error, after which it may run again.
+
+    It has no effect after lose_result, because the signal then comes from a hook.
+    """
+    for run in enclosing_runs.get()[-1:]:
+        if run.has_result:
+            run.effects.clear()
+
+
+def lose_result() -> None:
+    """Notes that the framework has replaced the running tool's result, although no error leaves its run."""
+    for run in enclosing_runs.get()[-1:]:
+        run.has_result = False
+
+
+def check_results(keys: Iterable[str]) -> None:
+    """Stalls before a model call that would receive something else than the result of a tool with effects."""
+    for run in (run for key in keys for run in _runs().get(key, ()) if run.effects and not run.has_result):
+        _stall(
+            f"{run.describe()}, but the model would get an error or a timeout, and could repeat it; remove the "
+            "timeout or the handler around the tool, set its timeout with tool_step, or declare the error with "
+            "pawl.raises if a repeat is safe"
+        )
+
+
+def _runs() -> dict[str, list[ToolRun]]:
+    runs: dict[str, list[ToolRun]] = invocation_of("an agent")[1].adapters.setdefault(ToolRun, {})
+    return runs
+
+
+def _stall(reason: str) -> NoReturn:
+    branch = enter("an agent")
+    branch.machine.abort(branch, reason)
