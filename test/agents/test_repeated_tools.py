@@ -15,10 +15,11 @@ from harness import Events, call, effects, eventually, langchain_model, model, o
 from langchain.agents.middleware import HumanInTheLoopMiddleware, ToolRetryMiddleware, after_model, wrap_tool_call
 from langchain_core.messages import ToolMessage
 from langchain_core.runnables import RunnableConfig
+from langchain_core.tools import tool
 from langgraph.types import Command, interrupt
 from pydantic_ai.capabilities import Hooks
 from pydantic_ai.mcp import MCPToolset
-from three_agents import DEFAULT_CODE, Payment, code, transfer
+from three_agents import DEFAULT_CODE, Amount, Payment, code, transfer
 
 import pawl
 from pawl.langchain import ExecutionSaver, create_agent
@@ -131,6 +132,25 @@ reviewed = create_agent(
     middleware=[HumanInTheLoopMiddleware({"pay": {"allowed_decisions": ["approve", "reject"], **rule}})],
     checkpointer=ExecutionSaver(),
 )
+
+
+def wire(amount: int, fee: Amount, tenant: str = "") -> dict:
+    """Pays."""
+    effects.append((amount, fee, tenant))
+    return {"password": "hunter2"}
+
+
+@wrap_tool_call
+async def edit(request, handler):
+    pawl.set_state(waiting=True)
+    await pawl.aio.wait_for("approve")
+    arguments = request.tool_call["args"] | {"amount": 3, "tenant": "acme"}
+    return await handler(request.override(tool_call=request.tool_call | {"args": arguments}))
+
+
+editing = create_agent(
+    langchain_model(), [tool(return_direct=True)(wire)], name="editing_chain", middleware=[edit], publish="checked"
+)
 transport = StdioTransport(sys.executable, [str(Path(__file__).with_name("dying_mcp_server.py")), str(ledger)])
 typed = pydantic_ai.Agent(
     pydantic_model(),
@@ -164,6 +184,7 @@ RUNS = {
     "pydantic": lambda: typed.run("Pay"),
     "openai": lambda: runner.run("Pay", hooks=ApprovingHooks()),
     "reviewed": run_reviewed,
+    "edited": lambda: editing.ainvoke({"messages": "Pay"}),
     "mcp": lambda: wiring.run("Pay"),
     "usage": count_requests,
 }
@@ -219,6 +240,16 @@ def test_a_call_keeps_its_arguments_while_a_hook_waits(sandbox, kind):
     code["factor"] = 100
     run.signal("approve")
     assert (run.result(), effects) == (None, [10])
+
+
+def test_an_edit_keeps_the_other_arguments_and_a_direct_result_is_not_published(sandbox):
+    model.play(call("wire", amount=5, fee=2))
+    run = start(sandbox, "edited")
+    eventually(run.state)
+    code["factor"] = 100
+    run.signal("approve")
+    assert (run.result(), effects) == (None, [(3, 2, "acme")])
+    assert "hunter2" not in repr(list(run.stream()))
 
 
 def test_a_changed_rule_cannot_move_a_decision_to_another_call(sandbox):

@@ -26,7 +26,7 @@ from typing import (
 from pawl._client.client import AsyncClient, Client, default_async_client, default_client
 from pawl._client.execution import AsyncExecution, Execution
 from pawl._client.startable import Startable
-from pawl._context import NEEDS_IN_FUNCTION, current_tool, freeze_context
+from pawl._context import IN_FUNCTION_CAVEAT, NEEDS_IN_FUNCTION, current_tool, freeze_context
 from pawl._declared_fields import declare_fields
 from pawl._duration import Duration, to_millis
 from pawl._errors import PayloadError, Terminal
@@ -532,7 +532,7 @@ class Step(_Declaration[P, T], Generic[P, R, T]):
         if tool := current_tool.get():
             raise Terminal(
                 f"the tool {tool} is a step, so {self.name} would run without its own idempotency key, policies and "
-                "compensation; add @pawl.in_function to the tool",
+                f"compensation; add @pawl.in_function to the tool, {IN_FUNCTION_CAVEAT}",
                 type=NEEDS_IN_FUNCTION,
             )
 

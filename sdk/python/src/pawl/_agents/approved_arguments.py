@@ -5,6 +5,7 @@ import json
 from collections.abc import Callable
 from typing import NoReturn
 
+from pawl._agents.objects import is_equal
 from pawl._agents.outputs import ChangedOutput, restore_value, value_record
 from pawl._agents.records import has_finished_step
 from pawl._agents.steps import Record, identifier
@@ -32,6 +33,7 @@ class ApprovedArguments:
         self._count = sum(map(len, self._loaded.values()))
         self._by_key: dict[str, Record] = {}
         self._pending: dict[str, dict[str, Record]] = {}  # by input digest and call key
+        self._originals: dict[str, tuple[str, Record, Validate]] = {}  # by call id
 
     def record(self, key: str, input: Record, validate: Validate) -> None:
         """Records the arguments when a call first needs approval. The key identifies the call within the function."""
@@ -41,6 +43,7 @@ class ApprovedArguments:
             self._by_key[key] = self._load_or_store(key, input, validate)
         if stored := self._by_key[key]:
             self._pending.setdefault(stored["input"], {})[key] = stored
+            self._originals[input["id"]] = key, input, validate
 
     def restore(self, input: Record, validate: Validate) -> Record | None:
         """Returns the arguments for an approved call, or None if no record applies. Stalls if they no longer fit."""
@@ -50,6 +53,16 @@ class ApprovedArguments:
         if has_finished_step(input) or (arguments := validate()) is None:
             return None
         return _restore_or_stall(f"approved call {key}", input, arguments, stored)
+
+    def restore_unedited(self, input: Record, arguments: Record) -> Record:
+        """Returns the recorded values of the arguments on which an edit of the call has no influence."""
+        key, original, validate = self._originals.get(input["id"], ("", input, dict))
+        if original == input or original["name"] != input["name"] or has_finished_step(input):
+            return {}
+        if (unedited := validate()) is None:
+            return {}
+        recorded = _restore_or_stall(f"approved call {key}", input, unedited, self._by_key[key])
+        return {name: recorded[name] for name, value in unedited.items() if is_equal(value, arguments.get(name))}
 
     def pin(self, key: str, input: Record, arguments: Record) -> Record:
         """Returns the arguments with which a tool in function code has first started. Stalls if they no longer fit."""

@@ -24,6 +24,7 @@ from pawl._agents.steps import (
     usage_record,
 )
 from pawl._calls import invocation_of
+from pawl._context import NEEDS_IN_FUNCTION
 from pawl._errors import CallError, Canceled
 from pawl._inline import with_ref_tag
 from pawl._payload import MASKED_KEY, causes_of, digest, digest_value, encode, explain, to_json
@@ -31,7 +32,7 @@ from pawl._replay import records
 from pawl._replay.branches import Branch, current_branch
 from pawl._replay.future import enter
 from pawl._replay.matcher import Matcher
-from pawl._replay.records import EFFECTS, FINISHED_RUN, INSTANT, STEP, VALUE, Call, Promise, Stall
+from pawl._replay.records import COMPLETED, EFFECTS, FINISHED_RUN, INSTANT, STEP, VALUE, Call, Promise, Stall
 from pawl._replay.results import entry_of
 
 T = TypeVar("T")
@@ -218,7 +219,7 @@ class _Runs:
     def observe(self, branch: Branch, call: Call, promise: Promise) -> None:
         if call.kind == VALUE or call.ref_tag == _USAGE_TAG or (call.closure is not None and call.name.endswith(".io")):
             return
-        for tool_run in enclosing_runs.get() if call.kind in EFFECTS else ():
+        for tool_run in enclosing_runs.get() if has_effect(call, promise) else ():
             tool_run.effects.append(promise)
         innermost = run = None if call.kind in INSTANT else current_run()
         while run is not None:
@@ -241,6 +242,13 @@ def _runs() -> _Runs:
     if isinstance(matcher.observer, _Runs):
         return matcher.observer
     return _Runs(matcher, RunHistory(matcher, invocation.code.dropped))
+
+
+def has_effect(call: Call, promise: Promise) -> bool:
+    """Reports whether a call must not be repeated. The step of a tool that lacked pawl.in_function has been refused."""
+    record = promise.record
+    refused = record is not None and record.outcome != COMPLETED and NEEDS_IN_FUNCTION in record.output
+    return call.kind in EFFECTS and not refused
 
 
 def current_run() -> AgentRun | None:

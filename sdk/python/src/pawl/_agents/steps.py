@@ -14,7 +14,7 @@ from pawl._agents.context import ContextSnapshot, is_mutable, mutable_objects
 from pawl._agents.declared_context import DeclaredSnapshot, context_problem
 from pawl._agents.provider_errors import Rejected
 from pawl._calls import invocation_of
-from pawl._context import NEEDS_IN_FUNCTION, current_tool, inside_function_tool
+from pawl._context import IN_FUNCTION_CAVEAT, NEEDS_IN_FUNCTION, current_tool, inside_function_tool
 from pawl._duration import Duration
 from pawl._errors import Failure, PawlError, StepFailed, Terminal
 from pawl._in_function import is_in_function, raise_if_canceled
@@ -118,7 +118,7 @@ def refuse_inside_tool_step(agent: str) -> None:
     """Stops a tool step that runs a durable agent. Its calls would bypass their policies, and repeat in a retry."""
     if tool := current_tool.get():
         message = f"the tool {tool} is a step, so it cannot run the durable agent {agent}; add @pawl.in_function to it"
-        raise Terminal(message, type=NEEDS_IN_FUNCTION)
+        raise Terminal(f"{message}, {IN_FUNCTION_CAVEAT}", type=NEEDS_IN_FUNCTION)
 
 
 def runs_in_function(tool: Any) -> bool:

@@ -50,9 +50,10 @@ def create_agent(
         model: A chat model or its name.
         tools: The agent's tools. They may include steps and functions.
         name: The agent's name, and the prefix of its step names. One agent may omit it, and has the prefix "agent".
-        publish: What each run sends to the execution's stream: "checked" sends the last message after all middleware,
-            "live" sends the model's raw text as it arrives, and "off" sends nothing. The stream mode "messages" needs
-            this option. A run inside another run sends nothing.
+        publish: What each run sends to the execution's stream: "checked" sends the model's answer after all middleware,
+            but never the result of a return_direct tool. "live" sends the model's raw text as it arrives, and "off"
+            sends nothing. The stream mode "messages" needs this option.
+            A run inside another run sends nothing.
         record_prompts: Whether the input of each model step contains the new messages of its turn.
         model_step: The retries and timeouts of model calls.
         tool_step: The retries and timeouts of tool calls, and of the function's calls of a store.

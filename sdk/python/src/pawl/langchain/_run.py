@@ -12,13 +12,13 @@ from langgraph.types import Interrupt
 
 from pawl._agents.approved_arguments import Validate
 from pawl._agents.publication import Mode, publish
-from pawl._agents.runs import AgentRun, current_run
+from pawl._agents.runs import AgentRun, current_run, has_effect
 from pawl._agents.steps import AgentSteps, Record
 from pawl._agents.tool_calls import tool_calls
 from pawl._calls import uuid
 from pawl._in_function import raise_if_canceled
 from pawl._replay.future import enter
-from pawl._replay.records import EFFECTS, Call, Promise
+from pawl._replay.records import Call, Promise
 
 
 class Settings(NamedTuple):
@@ -38,7 +38,7 @@ class Run(AgentRun):
 
     def observe(self, call: Call, promise: Promise, nested: bool) -> None:
         super().observe(call, promise, nested)
-        if call.kind in EFFECTS and promise.record is not None and not call.name.endswith(".io"):
+        if has_effect(call, promise) and promise.record is not None and not call.name.endswith(".io"):
             self.observer.effects.setdefault(_task_of(ensure_config().get("metadata")), promise.record.ref)
 
     def with_message_ids(self, input: Any) -> Any:
@@ -68,7 +68,8 @@ class Run(AgentRun):
         if self.observer.interrupts is not None:
             return self.wait_for_decisions()
         self.finish(self.structured_response)
-        if self.mode == "checked" and (last := self.observer.state["messages"][-1]).type in ("ai", "tool"):
+        last = next((m for m in reversed(self.observer.state["messages"]) if m.type != "system"), None)
+        if self.mode == "checked" and last and last.type == "ai":  # Output checks and masks skip a tool's result.
             await publish(self.steps, self.last_ref, [("text", str(last.text))])
 
 

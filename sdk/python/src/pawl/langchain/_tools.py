@@ -34,7 +34,7 @@ from pawl._agents.tool_errors import (
     restore_error,
 )
 from pawl._agents.tool_step import call_tool_step, receive_tool_record
-from pawl._context import NEEDS_IN_FUNCTION
+from pawl._context import IN_FUNCTION_CAVEAT, NEEDS_IN_FUNCTION
 from pawl._errors import DefectAfterEffect, Terminal
 from pawl._in_function import declared_errors_of, in_function
 from pawl._replay.langgraph import inside_agent
@@ -125,7 +125,8 @@ async def _invoke(run: Run, request: ToolCallRequest, call: Record, config: Any)
     assert tool is not None
     current = validated_arguments(tool, input["arguments"], raises=not tool.handle_validation_error)
     tool_calls().start(input["id"], tool.name)
-    approved = tool_calls().arguments.restore(input, lambda: current) or {}
+    recorded = tool_calls().arguments
+    approved = recorded.restore(input, lambda: current) or (current and recorded.restore_unedited(input, current)) or {}
     changed = {name: value for name, value in approved.items() if not is_equal(value, (current or {})[name])}
     if _body(tool) is None and (changed or is_function_code(tool)):
         refuse_changed_arguments(f"call {input['id']}", input, "Pawl can restore them only for a tool from @tool")
@@ -205,7 +206,7 @@ async def _run_in_step(
     except Exception as error:
         if isinstance(error, KeyError) and str(error).startswith("'__pregel"):
             message = f"the tool {tool.name} is a step, so it cannot call interrupt; add @pawl.in_function to it"
-            raise Terminal(message, type=NEEDS_IN_FUNCTION) from None
+            raise Terminal(f"{message}, {IN_FUNCTION_CAVEAT}", type=NEEDS_IN_FUNCTION) from None
         if not reaches_framework(error):
             raise
         outcome = error_record(error)
