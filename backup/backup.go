@@ -79,14 +79,11 @@ func (b *Backup) Secrets() iter.Seq2[string, string] { return b.state.View().Sea
 // Executions counts the running and the finished executions, including the archived ones.
 func (b *Backup) Executions() (running, ended int) {
 	v := b.state.View()
-	for s := fsm.Running; s <= fsm.Terminated; s++ {
-		if n := v.Count(s, ""); s.Terminal() {
-			ended += n
-		} else {
-			running += n
-		}
+	for own := range v.EachNamespace() {
+		running += own.OpenExecutions()
+		ended += own.Count(0, "") - own.OpenExecutions()
 	}
-	return running, ended + b.history.Count(v.Index(), 0, "", v.Expiry().Expired).Number
+	return running, ended + b.history.CountAll(v.Index(), v.Expiry().Expired).Number
 }
 
 // Incomplete returns an *IncompleteError if history is missing, and nil otherwise.
@@ -183,11 +180,13 @@ func (b *Backup) detach() error {
 	}
 	commands := []*fsm.Command{{Body: &fsm.RaiseIncarnation{To: max(b.minIncarnation, b.state.View().Incarnation()+1)}}}
 	commands = append(commands, b.revocation()...)
-	if b.Paused {
-		commands = append(commands, &fsm.Command{Body: &fsm.PauseDispatch{}})
+	for v := range b.state.View().EachNamespace() {
+		if b.Paused {
+			commands = append(commands, fsm.NewCommand(v.Namespace(), &fsm.PauseDispatch{}))
+		}
 	}
 	for l := range b.state.View().HeldElsewhere(fsm.NodeID{}, 0) {
-		commands = append(commands, &fsm.Command{Body: &fsm.ReturnLease{Task: l.Task, Lease: l.Lease}})
+		commands = append(commands, fsm.NewCommand(l.Task.Namespace(), &fsm.ReturnLease{Task: l.Task, Lease: l.Lease}))
 	}
 	for len(commands) > 0 {
 		n := min(len(commands), returnsPerEntry)

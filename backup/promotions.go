@@ -1,10 +1,12 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/pawlhq/pawl/backup/store"
@@ -16,6 +18,8 @@ import (
 type BuildShare struct {
 	Build   string `json:"build"`
 	Percent int    `json:"percent"`
+	// Namespace is empty for the default namespace. It is a number with the prefix # if the restored cluster lacks it.
+	Namespace string `json:"namespace,omitempty"`
 }
 
 // Promotion is a promotion of a build that a restore undoes.
@@ -27,7 +31,8 @@ type Promotion struct {
 	// Unconfirmed means that its log entry was not replayed, so the cluster may have rejected it.
 	Unconfirmed bool `json:"unconfirmed,omitempty"`
 
-	position int // of its command in the entry
+	position  int // of its command in the entry
+	namespace fsm.Namespace
 }
 
 // LogGap is a range of log entries that could not be read. It includes both ends.
@@ -45,14 +50,24 @@ type PromotionReport struct {
 	Undone     []Promotion `json:"undone"`
 	KnownUntil time.Time   `json:"knownUntil"`
 	Gaps       []LogGap    `json:"gaps,omitempty"`
+	// Namespaces lists the namespaces of the restored cluster other than the default one.
+	Namespaces []string `json:"namespaces,omitempty"`
+
+	names map[fsm.Namespace]string
 }
 
 // Promotions returns a report that has no information about the time after the backup. See PromotionReport.Search.
 func (b *Backup) Promotions() *PromotionReport {
 	r := &PromotionReport{Restored: []BuildShare{}, Undone: []Promotion{}, KnownUntil: b.Made}
-	for _, x := range b.state.View().Builds("") {
-		if x.Percent > 0 {
-			r.Restored = append(r.Restored, BuildShare{x.Name, x.Percent})
+	r.names = map[fsm.Namespace]string{}
+	for v := range b.state.View().EachNamespace() {
+		if name := v.NamespaceInfo().Name; v.Namespace() != fsm.DefaultNamespace {
+			r.names[v.Namespace()], r.Namespaces = name, append(r.Namespaces, name)
+		}
+		for _, x := range v.Builds("") {
+			if x.Percent > 0 {
+				r.Restored = append(r.Restored, BuildShare{x.Name, x.Percent, r.names[v.Namespace()]})
+			}
 		}
 	}
 	return r
@@ -84,6 +99,11 @@ func (r *PromotionReport) Search(ctx context.Context, src store.Store, keys Keys
 		r.Undone, r.Gaps = append(r.Undone, l.confirmPromotions(ctx, found)...), append(r.Gaps, gaps...)
 		if newest.Time.After(r.KnownUntil) {
 			r.KnownUntil = newest.Time
+		}
+	}
+	for i := range r.Undone {
+		if p := &r.Undone[i]; p.namespace != fsm.DefaultNamespace {
+			p.Namespace = cmp.Or(r.names[p.namespace], "#"+strconv.Itoa(int(p.namespace)))
 		}
 	}
 	return nil
@@ -138,7 +158,8 @@ func appendPromotions(list []Promotion, clusterID string, l cluster.LogEntry) ([
 	}
 	for i, c := range e.Commands {
 		if p, ok := c.Body.(*fsm.PromoteBuild); ok {
-			list = append(list, Promotion{BuildShare: BuildShare{p.Build, int(p.Percent)}, Cluster: clusterID, Index: l.Index, Time: toTime(e.Time), Unconfirmed: true, position: i})
+			list = append(list, Promotion{BuildShare: BuildShare{Build: p.Build, Percent: int(p.Percent)}, namespace: c.Stamp.Namespace,
+				Cluster: clusterID, Index: l.Index, Time: toTime(e.Time), Unconfirmed: true, position: i})
 		}
 	}
 	return list, nil

@@ -62,7 +62,7 @@ func TestRestoreListsThePromotionsThatItUndoes(t *testing.T) {
 
 		r := h.promotionsAfter(store.Target{Index: point.Index()})
 		wantPromotions(t, r.Undone, "shop/2=5 shop/2=100 shop/1=100")
-		if len(r.Restored) != 1 || r.Restored[0] != (BuildShare{"shop/1", 100}) || len(r.Gaps) > 0 || !r.KnownUntil.Equal(toTime(end.Time())) {
+		if len(r.Restored) != 1 || r.Restored[0] != (BuildShare{Build: "shop/1", Percent: 100}) || len(r.Gaps) > 0 || !r.KnownUntil.Equal(toTime(end.Time())) {
 			t.Errorf("got %+v, want shop/1, no gap and the time %v", r, toTime(end.Time()))
 		}
 		wantPromotions(t, h.promotionsAfter(store.Target{Index: r.Undone[0].Index}).Undone, "shop/2=100 shop/1=100")

@@ -55,15 +55,18 @@ func (r *Reencryptor) scan(ctx context.Context) (n int, err error) {
 	if !agreed {
 		return 0, nil
 	}
-	v := r.View()
-	if n, err = r.reencrypt(ctx, v.InternalSecrets(), id.String()); err != nil {
-		return n, err
+	for v := range r.View().EachNamespace() {
+		for _, secrets := range []iter.Seq2[string, string]{v.InternalSecrets(), v.Sealed()} {
+			more, err := r.reencrypt(ctx, v.Namespace(), secrets, id.String())
+			if n += more; err != nil {
+				return n, err
+			}
+		}
 	}
-	more, err := r.reencrypt(ctx, v.Sealed(), id.String())
-	return n + more, err
+	return n, nil
 }
 
-func (r *Reencryptor) reencrypt(ctx context.Context, secrets iter.Seq2[string, string], primary string) (n int, err error) {
+func (r *Reencryptor) reencrypt(ctx context.Context, namespace fsm.Namespace, secrets iter.Seq2[string, string], primary string) (n int, err error) {
 	for name, old := range secrets {
 		if SecretKeyID(old) == primary {
 			continue
@@ -76,7 +79,7 @@ func (r *Reencryptor) reencrypt(ctx context.Context, secrets iter.Seq2[string, s
 		if err != nil || SecretKeyID(encrypted) != primary { // the ring has changed again
 			return n, err
 		}
-		if err := r.propose(ctx, &fsm.ReencryptSecret{Name: name, Old: old, New: encrypted}); err != nil {
+		if err := r.propose(ctx, fsm.NewCommand(namespace, &fsm.ReencryptSecret{Name: name, Old: old, New: encrypted})); err != nil {
 			return n, err
 		}
 		n++
@@ -85,10 +88,10 @@ func (r *Reencryptor) reencrypt(ctx context.Context, secrets iter.Seq2[string, s
 }
 
 // propose replaces a secret, unless a client has changed or deleted it since the scan read it.
-func (r *Reencryptor) propose(ctx context.Context, c *fsm.ReencryptSecret) error {
+func (r *Reencryptor) propose(ctx context.Context, c *fsm.Command) error {
 	ctx, cancel := context.WithTimeout(ctx, reencryptTimeout)
 	defer cancel()
-	outcome, err := r.Proposer.Propose(ctx, &fsm.Command{Body: c})
+	outcome, err := r.Proposer.Propose(ctx, c)
 	if err == nil && outcome.Result.Rejection != nil {
 		return outcome.Result.Rejection
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/expr"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // referencePurpose derives a reference key from the primary key. It is part of the data format.
@@ -13,13 +14,13 @@ const referencePurpose = "secret references"
 
 // ReferenceKey returns the key for new encrypted references, and a function that returns the name of the reference for a
 // text. Both are equal on all nodes with the same primary key. State stores the key like a secret, so references remain
-// readable after that primary key is retired.
-func (k *Keys) ReferenceKey() (key fsm.ReferenceKey, encrypt func(text string) string, err error) {
+// readable after that primary key is retired. Each namespace has its own key, so it cannot decrypt a reference of another.
+func (k *Keys) ReferenceKey(n fsm.Namespace) (key fsm.ReferenceKey, encrypt func(text string) string, err error) {
 	primary, err := k.primary()
 	if err != nil {
 		return key, nil, err
 	}
-	name, secret := expr.EncryptedPrefix+primary.ID().String(), primary.Derive(referencePurpose)
+	name, secret := expr.EncryptedPrefix+primary.ID().String(), primary.Derive(types.Scope(n, referencePurpose))
 	value, err := k.Seal(name, string(secret))
 	c := cipherOf(name, secret)
 	return fsm.ReferenceKey{Name: name, Value: value}, func(text string) string {

@@ -91,6 +91,7 @@ func (p *SchemaChecker) prepare(ctx context.Context, c *fsm.Command, mayBlock bo
 		return c, nil
 	}
 	v, _ := p.views.Stale()
+	v = v.In(c.Stamp.Namespace)
 	if !met && !v.HasDeclaredSchema(c.Body) {
 		return c, nil
 	}
@@ -105,6 +106,7 @@ func (p *SchemaChecker) prepare(ctx context.Context, c *fsm.Command, mayBlock bo
 
 func (p *SchemaChecker) proveAgain(ctx context.Context, c *fsm.Command, rejected fsm.Outcome) (*fsm.Command, error) {
 	v, err := p.views.AtLeast(ctx, rejected.Position)
+	v = v.In(c.Stamp.Namespace)
 	if err != nil {
 		return nil, err
 	}

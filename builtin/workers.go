@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 	"github.com/pawlhq/pawl/internal/syncx"
 	"github.com/pawlhq/pawl/meter"
 )
@@ -85,8 +88,9 @@ type Kind struct {
 // Workers serves the kinds of one node: it leases their tasks, has them done, and
 // reports.
 type Workers struct {
-	name     string
-	kinds    []Kind
+	name string
+	// kinds returns the kinds of each namespace. All lists have the order and the Room of the default namespace's.
+	kinds    func() map[fsm.Namespace][]Kind
 	parking  Parking
 	proposer Proposer
 	log      *slog.Logger
@@ -96,6 +100,12 @@ type Workers struct {
 // NewWorkers makes the workers of a node, which are called name there. They do nothing
 // until Run.
 func NewWorkers(name string, parking Parking, proposer Proposer, log *slog.Logger, kinds ...Kind) *Workers {
+	only := map[fsm.Namespace][]Kind{fsm.DefaultNamespace: kinds}
+	return NewNamespaceWorkers(name, parking, proposer, log, func() map[fsm.Namespace][]Kind { return only })
+}
+
+// NewNamespaceWorkers is NewWorkers for a changing set of namespaces, which share the Room of each kind.
+func NewNamespaceWorkers(name string, parking Parking, proposer Proposer, log *slog.Logger, kinds func() map[fsm.Namespace][]Kind) *Workers {
 	return &Workers{name: name, kinds: kinds, parking: parking, proposer: proposer, log: log}
 }
 
@@ -112,8 +122,8 @@ func (w *Workers) Run(ctx context.Context, stop <-chan struct{}) {
 		case <-parked.Done():
 		}
 	})
-	for i := range w.kinds {
-		b := &bench{Workers: w, kind: &w.kinds[i], reports: make(chan struct{}, maxReports)}
+	for i, k := range w.kinds()[fsm.DefaultNamespace] {
+		b := &bench{Workers: w, index: i, room: k.Room, reports: make(chan struct{}, maxReports)}
 		running.Go(func() { b.run(ctx, parked) })
 	}
 	running.Wait()
@@ -122,62 +132,96 @@ func (w *Workers) Run(ctx context.Context, stop <-chan struct{}) {
 // bench is where the work of one kind is done.
 type bench struct {
 	*Workers
-	kind    *Kind
+	index   int // of the kind in each namespace's list
+	room    int
 	reports chan struct{} // a place for each answer under way
+
+	mu     sync.Mutex
+	stream fsm.StreamID // the newest one
+	busy   int          // the leases of all streams that occupy a slot
 }
 
 func (w *bench) run(ctx, parked context.Context) {
 	var tasks sync.WaitGroup
+	defer tasks.Wait()
 	for parked.Err() == nil {
-		open, shut := w.opened(parked)
-		err := w.serve(ctx, parked, open, &tasks)
+		kinds, queues := w.served()
+		if len(queues) == 0 {
+			syncx.Sleep(parked, openPause)
+			continue
+		}
+		open, shut := w.whileServed(parked, queues)
+		err := w.serve(ctx, parked, open, kinds, queues, &tasks)
 		if open.Err() == nil {
-			w.log.Warn("failed to register a built-in worker", "queues", w.kind.Queues, "err", err)
+			w.log.Warn("failed to register a built-in worker", "queues", types.UnscopeAll(fsm.DefaultNamespace, queues), "err", err)
 			syncx.Sleep(parked, parkPause)
 		}
 		shut()
 	}
-	tasks.Wait()
 }
 
-// opened waits until the kind is open, and gives a context that ends when it is no more.
-func (w *bench) opened(parked context.Context) (context.Context, context.CancelFunc) {
-	open, shut := context.WithCancel(parked)
-	if w.kind.Open == nil {
-		return open, shut
-	}
-	for !w.kind.Open() && syncx.Sleep(parked, openPause) {
-	}
-	go func() {
-		for syncx.Sleep(open, openPause) && w.kind.Open() {
+// served returns the kind of each namespace in which it is open, and their scoped queues.
+func (w *bench) served() (kinds map[fsm.Namespace]*Kind, queues []fsm.Queue) {
+	all := w.kinds()
+	kinds = make(map[fsm.Namespace]*Kind, len(all))
+	for _, n := range slices.Sorted(maps.Keys(all)) {
+		if k := &all[n][w.index]; k.Open == nil || k.Open() {
+			kinds[n], queues = k, append(queues, types.ScopeAll(n, k.Queues)...)
 		}
-		shut()
+	}
+	return kinds, queues
+}
+
+// whileServed returns a context that ends when the queues to serve have changed.
+func (w *bench) whileServed(parked context.Context, queues []fsm.Queue) (context.Context, context.CancelFunc) {
+	open, shut := context.WithCancel(parked)
+	go func() {
+		defer shut()
+		for syncx.Sleep(open, openPause) {
+			if _, now := w.served(); !slices.Equal(now, queues) {
+				return
+			}
+		}
 	}()
 	return open, shut
 }
 
 // serve parks once and starts each task that is leased, until open ends, or the stream.
-func (w *bench) serve(ctx, parked, open context.Context, tasks *sync.WaitGroup) error {
-	stream, leases, err := w.parking.Park(open, fsm.SlotSpec{Worker: w.name, Queues: w.kind.Queues, Credit: w.kind.Room})
+func (w *bench) serve(ctx, parked, open context.Context, kinds map[fsm.Namespace]*Kind, queues []fsm.Queue, tasks *sync.WaitGroup) error {
+	w.mu.Lock()
+	stream, leases, err := w.parking.Park(open, fsm.SlotSpec{Worker: w.name, Queues: queues, Credit: w.room - w.busy})
+	w.stream = stream
+	w.mu.Unlock()
 	if err != nil {
 		return err
 	}
 	for l := range leases {
-		tasks.Go(func() { w.do(ctx, parked, stream, l) })
+		w.mu.Lock()
+		w.busy++
+		w.mu.Unlock()
+		tasks.Go(func() { w.do(ctx, parked, kinds[l.Task.Namespace()], l) })
 	}
 	return errors.New("the task stream of a built-in worker ended")
 }
 
+// freeSlot gives a slot to the newest stream, which may not be the one that has received the lease.
+func (w *bench) freeSlot() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.busy--
+	w.parking.Credit(w.stream, 1)
+}
+
 // do answers one lease. Its slot is free again when the work is done, and the answer may
 // bring the next task with it.
-func (w *bench) do(ctx, parked context.Context, stream fsm.StreamID, l fsm.Leased) {
-	leased, cancel := w.leased(ctx, l)
+func (w *bench) do(ctx, parked context.Context, k *Kind, l fsm.Leased) {
+	leased, cancel := w.leased(ctx, k, l)
 	defer cancel()
 	working, stop := context.WithCancel(leased)
 	defer stop()
 	defer context.AfterFunc(parked, stop)()
 	begun := time.Now()
-	answer, done := w.kind.Do(working, l)
+	answer, done := k.Do(working, l)
 	w.times.Observe(strings.TrimPrefix(string(l.Queue), "$"), outcome(answer, done), time.Since(begun))
 	select {
 	case w.reports <- struct{}{}:
@@ -185,17 +229,17 @@ func (w *bench) do(ctx, parked context.Context, stream fsm.StreamID, l fsm.Lease
 	case <-leased.Done():
 	}
 	if done && (&fsm.Command{Body: answer}).Size() > fsm.MaxCommandBytes {
-		defer w.parking.Credit(stream, 1) // maxReports of that size would not fit the memory
+		defer w.freeSlot() // maxReports of that size would not fit the memory
 	} else {
-		w.parking.Credit(stream, 1)
+		w.freeSlot()
 	}
 	switch {
 	case done:
-		w.report(leased, l, answer)
+		w.report(leased, k, l, answer)
 	case parked.Err() != nil && ctx.Err() == nil:
 		back, cancel := context.WithTimeout(ctx, returnWithin)
 		defer cancel()
-		w.propose(back, &fsm.ReturnLease{Task: l.Task, Lease: l.Lease})
+		w.propose(back, l, &fsm.ReturnLease{Task: l.Task, Lease: l.Lease})
 	}
 }
 
@@ -220,12 +264,12 @@ func (w *Workers) Figures() []meter.Sample { return w.times.Samples(meter.Builti
 
 // leased gives a context that ends with the lease: after its time or, when it is
 // renewed, when somebody else has the task.
-func (w *bench) leased(ctx context.Context, l fsm.Leased) (context.Context, context.CancelFunc) {
+func (w *bench) leased(ctx context.Context, k *Kind, l fsm.Leased) (context.Context, context.CancelFunc) {
 	life := time.Duration(l.ResponseMillis) * time.Millisecond
 	if life == 0 {
 		life = leaseTime
 	}
-	if !w.kind.Renew {
+	if !k.Renew {
 		return context.WithTimeout(ctx, life)
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -241,23 +285,23 @@ func (w *bench) leased(ctx context.Context, l fsm.Leased) (context.Context, cont
 }
 
 // report takes an answer to the log. One that the machine does not take is a failure.
-func (w *bench) report(ctx context.Context, l fsm.Leased, answer fsm.Body) {
-	if w.kind.Log != nil {
-		if line := w.kind.Log(l, answer); line != "" {
-			w.propose(ctx, &fsm.AppendLogs{Task: l.Task, Lines: []fsm.LogLine{{Text: line}}})
+func (w *bench) report(ctx context.Context, k *Kind, l fsm.Leased, answer fsm.Body) {
+	if k.Log != nil {
+		if line := k.Log(l, answer); line != "" {
+			w.propose(ctx, l, &fsm.AppendLogs{Task: l.Task, Lines: []fsm.LogLine{{Text: line}}})
 		}
 	}
-	refused := w.propose(ctx, answer)
+	refused := w.propose(ctx, l, answer)
 	if refused == nil || refused.Code != fsm.Malformed && refused.Code != fsm.TooLarge {
 		return
 	}
-	w.propose(ctx, w.kind.Failure(l, "the result was rejected: "+refused.Message))
+	w.propose(ctx, l, k.Failure(l, "the result was rejected: "+refused.Message))
 }
 
 // propose repeats a command, which its lease makes safe, until it is answered or ctx
 // ends. It gives the machine's rejection.
-func (w *bench) propose(ctx context.Context, body fsm.Body) *fsm.Rejection {
-	c := &fsm.Command{Body: body}
+func (w *bench) propose(ctx context.Context, l fsm.Leased, body fsm.Body) *fsm.Rejection {
+	c := fsm.NewCommand(l.Task.Namespace(), body)
 	for wait := reportPause; ; wait = min(2*wait, reportPauseMax) {
 		err := fsm.Validate(c)
 		var out fsm.Outcome
@@ -302,8 +346,9 @@ func completeAt(ctx context.Context, views Views, l fsm.Leased) (fsm.View, fsm.L
 // viewOf gives a view that has the entry that leased a task.
 func viewOf(ctx context.Context, views Views, l fsm.Leased) (fsm.View, error) {
 	v, _ := views.Stale()
-	if v.Index() >= l.Index {
-		return v, nil
+	var err error
+	if v.Index() < l.Index {
+		v, err = views.AtLeast(ctx, fsm.Position{Incarnation: v.Incarnation(), Index: l.Index})
 	}
-	return views.AtLeast(ctx, fsm.Position{Incarnation: v.Incarnation(), Index: l.Index})
+	return v.In(l.Task.Namespace()), err
 }

@@ -153,7 +153,7 @@ func (b *backpressure) admit(ctx context.Context, c *fsm.Command, s *shortage) e
 	if err != nil {
 		return fsm.ErrNoLeader // definite, unlike the error of a context
 	}
-	if v.IsFromWorker(c.Body) || b.isRepeat(c) {
+	if v = v.In(c.Stamp.Namespace); v.IsFromWorker(c.Body) || b.isRepeat(c) {
 		return nil
 	}
 	class := classOf(c, s)

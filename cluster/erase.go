@@ -179,8 +179,12 @@ func (e *Eraser) begin(ctx context.Context) (*erasureRound, error) {
 		return nil, fmt.Errorf("catch up with the leader: %w", err)
 	}
 	r.index = v.Index()
-	if v = e.awaitAgenda(limited, v); v.HasIdleKeys() {
-		if v, err = e.hashIdleKeys(ctx); err != nil {
+	v = e.awaitAgenda(limited, v)
+	for own := range v.EachNamespace() {
+		if !own.HasIdleKeys() {
+			continue
+		}
+		if v, err = e.hashIdleKeys(ctx, own.Namespace()); err != nil {
 			return nil, err
 		}
 	}
@@ -206,10 +210,10 @@ func (e *Eraser) awaitAgenda(ctx context.Context, v fsm.View) fsm.View {
 }
 
 // hashIdleKeys removes the keys of policies that no open work uses from State, and returns a View as awaitAgenda does.
-func (e *Eraser) hashIdleKeys(ctx context.Context) (fsm.View, error) {
+func (e *Eraser) hashIdleKeys(ctx context.Context, n fsm.Namespace) (fsm.View, error) {
 	ctx, cancel := context.WithTimeout(ctx, purgeWait)
 	defer cancel()
-	out, err := e.commit(ctx, &fsm.HashIdleKeys{})
+	out, err := e.commit(ctx, fsm.NewCommand(n, &fsm.HashIdleKeys{}))
 	if err == nil && out.Result.Rejection != nil {
 		err = out.Result.Rejection
 	}
@@ -305,7 +309,7 @@ func (e *Eraser) eraseHistory(ctx context.Context, r *erasureRound) error {
 // applied it, and returns its index. Every version of Pawl rejects an empty ExtendLeases without
 // side effects, so this also works during a rolling upgrade.
 func (e *Eraser) appendNoop(ctx context.Context) (index uint64, err error) {
-	out, err := e.commit(ctx, &fsm.ExtendLeases{})
+	out, err := e.commit(ctx, &fsm.Command{Body: &fsm.ExtendLeases{}})
 	if err != nil {
 		return 0, err
 	}
@@ -314,9 +318,9 @@ func (e *Eraser) appendNoop(ctx context.Context) (index uint64, err error) {
 }
 
 // commit proposes a command that is safe to repeat.
-func (e *Eraser) commit(ctx context.Context, b fsm.Body) (out fsm.Outcome, err error) {
+func (e *Eraser) commit(ctx context.Context, c *fsm.Command) (out fsm.Outcome, err error) {
 	for range commitAttempts {
-		if out, err = e.p.Proposer.Propose(ctx, &fsm.Command{Body: b}); err == nil {
+		if out, err = e.p.Proposer.Propose(ctx, c); err == nil {
 			return out, nil
 		}
 	}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -14,8 +15,21 @@ type eventCounters struct {
 	commit, dispatch meter.Histogram
 	events           [1 << 8]atomic.Int64
 	expired, lost    atomic.Int64
-	policies         policyCounters
-	definitions      meter.Definitions
+	namespaces       sync.Map // *namespaceCounters by fsm.Namespace
+}
+
+// namespaceCounters are the counters whose labels are names.
+type namespaceCounters struct {
+	policies    policyCounters
+	definitions meter.Definitions
+}
+
+func (t *eventCounters) in(n fsm.Namespace) *namespaceCounters {
+	x, ok := t.namespaces.Load(n)
+	if !ok {
+		x, _ = t.namespaces.LoadOrStore(n, new(namespaceCounters))
+	}
+	return x.(*namespaceCounters)
 }
 
 // count adds the events of the applied entry at index, which may be nil.
@@ -39,11 +53,11 @@ func (t *eventCounters) count(index uint64, a *fsm.Applied) {
 		case e.Kind == fsm.TaskTimedOut && e.Lost:
 			t.lost.Add(1)
 		case e.Kind >= fsm.ExecutionCompleted && e.Kind <= fsm.ExecutionTerminated:
-			t.definitions.Observe(meter.End{
+			t.in(e.Namespace).definitions.Observe(meter.End{
 				Definition: e.Ref, Registered: e.Defined, Outcome: meter.Outcome(e.Kind - fsm.ExecutionCompleted), Seconds: float64(e.Waited) / 1000, Index: index,
 			})
-		default:
-			t.policies.count(e)
+		case concernsPolicy(e.Kind):
+			t.in(e.Namespace).policies.count(e)
 		}
 	}
 	if a.Expired > 0 {
@@ -75,10 +89,22 @@ func (t *eventCounters) metrics() []meter.Sample {
 	return all
 }
 
-// definitionMetrics returns the counters of each definition, and drops those of the definitions that v no longer has.
-func (t *eventCounters) definitionMetrics(v fsm.View) []meter.Sample {
-	return t.definitions.Samples(time.Now(), v.Index(), func(name string) bool {
-		_, registered := v.Definition(name, 0)
-		return registered
-	})
+// namespaceMetrics returns the counters of each definition and policy, and drops those that v no longer has.
+func (t *eventCounters) namespaceMetrics(v fsm.View) (all []meter.Sample) {
+	exists := map[fsm.Namespace]bool{}
+	for own := range v.EachNamespace() {
+		x := t.in(own.Namespace())
+		exists[own.Namespace()] = true
+		samples := x.definitions.Samples(time.Now(), own.Index(), func(name string) bool {
+			_, registered := own.Definition(name, 0)
+			return registered
+		})
+		all = append(all, meter.InNamespace(own.NamespaceInfo().Name, append(samples, x.policies.metrics(own)...))...)
+	}
+	for n := range t.namespaces.Range {
+		if number := n.(fsm.Namespace); !exists[number] && v.In(number).NamespaceInfo().Name != "" { // It has been deleted.
+			t.namespaces.Delete(n)
+		}
+	}
+	return all
 }

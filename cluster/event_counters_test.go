@@ -15,7 +15,7 @@ func TestEndsAreCountedUnderTheirOwnStatus(t *testing.T) {
 	} {
 		var c eventCounters
 		c.count(1, &fsm.Applied{Events: []fsm.Event{{Kind: fsm.ExecutionStarted, Ref: "order"}, {Kind: kind, Ref: "order", Waited: 1500}}})
-		text, err := meter.TextWithoutProcess(c.definitions.Samples(time.Now(), 1, nil))
+		text, err := meter.TextWithoutProcess(c.in(fsm.DefaultNamespace).definitions.Samples(time.Now(), 1, nil))
 		if err != nil {
 			t.Fatal(err)
 		}

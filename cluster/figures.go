@@ -15,7 +15,7 @@ func Figures(p *Parts) []meter.Sample {
 	v := p.Replica.View()
 	return slices.Concat(p.raftFigures(), p.Proposer.figures(), p.storeFigures(), p.Eraser.metrics(), p.Archive.Metrics(), p.Space.figures(),
 		p.Proposer.outageMonitor.metrics(p.Clock.Now()),
-		p.encryptionMetrics(), p.Proposer.eventCounters.policies.metrics(v), p.Proposer.eventCounters.definitionMetrics(v))
+		p.encryptionMetrics(), p.Proposer.eventCounters.namespaceMetrics(v))
 }
 
 func (p *Parts) raftFigures() []meter.Sample {

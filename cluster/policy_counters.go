@@ -15,13 +15,16 @@ type policyCounters struct {
 
 type policyCounts struct{ trips, superseded, missingKeys, costs, invalidCosts int64 }
 
-// count adds an event, if it is one of those that policies count.
-func (p *policyCounters) count(e *fsm.Event) {
-	switch e.Kind {
+func concernsPolicy(k fsm.EventKind) bool {
+	switch k {
 	case fsm.BreakerTripped, fsm.ExecutionSuperseded, fsm.PolicyKeyMissing, fsm.PolicyCostSettled, fsm.PolicyCostInvalid, fsm.PolicyDeleted:
-	default:
-		return
+		return true
 	}
+	return false
+}
+
+// count adds an event for which concernsPolicy is true.
+func (p *policyCounters) count(e *fsm.Event) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	counts := p.byName[e.Ref]

@@ -98,7 +98,7 @@ type Space struct {
 	log     *slog.Logger
 
 	own   atomic.Pointer[Room]
-	holds atomic.Bool // that schedules wait for room, or no longer, is proposed
+	holds atomic.Int64 // the commands of hold that have no result yet
 }
 
 // Room is what this node has left.
@@ -168,12 +168,21 @@ func (s *Space) collect(ctx context.Context, heap heapMeter) {
 // State itself starts what they start. Only the node that leads says so.
 func (s *Space) hold() {
 	m, full := s.members, s.shortage() != nil
-	if m.lead.openIn.Load() == 0 || !m.replica.since(fsm.Version2) || m.replica.View().SchedulesFull() == full || !s.holds.CompareAndSwap(false, true) {
+	if m.lead.openIn.Load() == 0 || !m.replica.since(fsm.Version2) {
 		return
 	}
-	m.proposer.ProposeAsync(&fsm.Command{Body: &fsm.HoldSchedules{Hold: full, Full: true}}, func(fsm.Outcome, error) {
-		s.holds.Store(false) // on an error the next look tries again
-	})
+	var commands []*fsm.Command
+	for v := range m.replica.View().EachNamespace() {
+		if v.SchedulesFull() != full {
+			commands = append(commands, fsm.NewCommand(v.Namespace(), &fsm.HoldSchedules{Hold: full, Full: true}))
+		}
+	}
+	if len(commands) == 0 || !s.holds.CompareAndSwap(0, int64(len(commands))) {
+		return
+	}
+	for _, c := range commands {
+		m.proposer.ProposeAsync(c, func(fsm.Outcome, error) { s.holds.Add(-1) }) // After an error, the next check tries again.
+	}
 }
 
 func (s *Space) tell(l Level, r Room) {

@@ -35,6 +35,12 @@ type BranchLevel = types.BranchLevel
 // Completed is [types.Completed].
 const Completed = types.Completed
 
+// DefaultNamespace is [types.DefaultNamespace].
+const DefaultNamespace = types.DefaultNamespace
+
+// DefaultNamespaceName is [types.DefaultNamespaceName].
+const DefaultNamespaceName = types.DefaultNamespaceName
+
 // ExecID is [types.ExecID].
 type ExecID = types.ExecID
 
@@ -49,6 +55,9 @@ type Micros = types.Micros
 
 // Millis is [types.Millis].
 type Millis = types.Millis
+
+// Namespace is [types.Namespace].
+type Namespace = types.Namespace
 
 // NodeID is [types.NodeID].
 type NodeID = types.NodeID
@@ -295,6 +304,11 @@ func CheckBuildName(field, name string) *command.Rejection {
 	return command.CheckBuildName(field, name)
 }
 
+// CheckNamespaceName is [command.CheckNamespaceName].
+func CheckNamespaceName(field, name string) *command.Rejection {
+	return command.CheckNamespaceName(field, name)
+}
+
 // CheckpointTask is [command.CheckpointTask].
 type CheckpointTask = command.CheckpointTask
 
@@ -358,6 +372,9 @@ const ConflictFailIfRunning = command.ConflictFailIfRunning
 // ConflictJoin is [command.ConflictJoin].
 const ConflictJoin = command.ConflictJoin
 
+// CreateNamespace is [command.CreateNamespace].
+type CreateNamespace = command.CreateNamespace
+
 // CronTrigger is [command.CronTrigger].
 const CronTrigger = command.CronTrigger
 
@@ -411,6 +428,9 @@ type DeleteIntegration = command.DeleteIntegration
 
 // DeleteListener is [command.DeleteListener].
 type DeleteListener = command.DeleteListener
+
+// DeleteNamespace is [command.DeleteNamespace].
+type DeleteNamespace = command.DeleteNamespace
 
 // DeletePolicy is [command.DeletePolicy].
 type DeletePolicy = command.DeletePolicy
@@ -564,6 +584,11 @@ const ExecutionUpgraded = command.ExecutionUpgraded
 
 // Exhausted is [command.Exhausted].
 const Exhausted = command.Exhausted
+
+// ExtendCommands is [command.ExtendCommands].
+func ExtendCommands(items []command.Extension, skipUntil types.Millis) (list []*command.Command) {
+	return command.ExtendCommands(items, skipUntil)
+}
 
 // ExtendLeases is [command.ExtendLeases].
 type ExtendLeases = command.ExtendLeases
@@ -931,6 +956,12 @@ const MismatchRefused = command.MismatchRefused
 // Missed is [command.Missed].
 type Missed = command.Missed
 
+// Namespaces is [command.Namespaces].
+const Namespaces = command.Namespaces
+
+// NewCommand is [command.NewCommand].
+func NewCommand(n types.Namespace, b command.Body) *command.Command { return command.NewCommand(n, b) }
+
 // Newest is [command.Newest].
 const Newest = command.Newest
 
@@ -1054,11 +1085,11 @@ type Poll = command.Poll
 // Problem is [command.Problem].
 type Problem = command.Problem
 
-// ProgressTask is [command.ProgressTask].
-type ProgressTask = command.ProgressTask
-
 // Program is [command.Program].
 type Program = command.Program
+
+// ProgressTask is [command.ProgressTask].
+type ProgressTask = command.ProgressTask
 
 // PromoteBuild is [command.PromoteBuild].
 type PromoteBuild = command.PromoteBuild
@@ -1143,6 +1174,9 @@ type QueueReady = command.QueueReady
 
 // QueueResumed is [command.QueueResumed].
 const QueueResumed = command.QueueResumed
+
+// QuotaField is [command.QuotaField].
+const QuotaField = command.QuotaField
 
 // QuotedKeys is [command.QuotedKeys].
 const QuotedKeys = command.QuotedKeys
@@ -1563,6 +1597,9 @@ func UnquoteKey(key string) (string, bool) { return command.UnquoteKey(key) }
 
 // Unsearched is [command.Unsearched].
 const Unsearched = command.Unsearched
+
+// UpdateNamespace is [command.UpdateNamespace].
+type UpdateNamespace = command.UpdateNamespace
 
 // UpdateTask is [command.UpdateTask].
 type UpdateTask = command.UpdateTask

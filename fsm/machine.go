@@ -23,7 +23,7 @@ type Machine interface {
 	Apply(index uint64, e *Entry) *Applied
 	// IsRepeat reports whether the result of a command's request is still stored.
 	IsRepeat(c *Command) bool
-	// View returns the current state for readers. The next change of each record then copies that record.
+	// View returns the default namespace for readers; see View.In. The next change of each record then copies that record.
 	View() View
 	// Index returns the index of the last applied entry.
 	Index() uint64
@@ -108,10 +108,14 @@ func (m *State) TracingStatus() TracingStatus { return stream.TracingStatusOf(m.
 func (m *State) Verify(l Level) error { return verify.State(m.s, l) }
 
 // Pack implements Machine.
-func (m *State) Pack(step PackStep) bool { return m.s.Pack(step) }
+func (m *State) Pack(step PackStep) bool {
+	return m.s.EachSet(func(set *store.Set) bool { return set.Pack(step) })
+}
 
 // Scrub implements Machine.
-func (m *State) Scrub(step PackStep, restart bool) bool { return m.s.Scrub(step, restart) }
+func (m *State) Scrub(step PackStep, restart bool) bool {
+	return m.s.EachSet(func(set *store.Set) bool { return set.Scrub(step, restart) })
+}
 
 // OnFault implements Machine.
 func (m *State) OnFault(f func(v any)) { m.s.OnFault(f) }

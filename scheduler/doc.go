@@ -14,6 +14,11 @@
 // number is never used twice within a boot, and a lease fences every report, so that
 // a message that is late, lost or repeated costs time and never correctness.
 //
+// # Namespaces
+//
+// The names of queues, task types, definitions and owners are scoped; see types.Scope. A lease is
+// the exception: it has plain names, and the namespace of its task.
+//
 // # Between nodes
 //
 // A node tells its slots to whoever leads as a sequence of sets: a full one when a

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 	"github.com/pawlhq/pawl/internal/syncx"
 )
 
@@ -138,14 +139,14 @@ func (h *host) relapse(v fsm.View) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for t, o := range h.held.tasks {
-		now, ok := v.Task(t)
+		now, ok := v.In(t.Namespace()).Task(t)
 		if o.confirmed = ok && now.Lease == o.lease; !o.confirmed {
 			h.held.drop(o)
 		}
 	}
 	for _, n := range slices.Sorted(maps.Keys(h.in.late)) {
 		l := h.in.late[n]
-		if now, ok := v.Task(l.Task); !ok || now.Lease != l.Lease {
+		if now, ok := v.In(l.Task.Namespace()).Task(l.Task); !ok || now.Lease != l.Lease {
 			h.dropLateLocked(l.Task)
 		}
 	}
@@ -297,12 +298,16 @@ type claim struct {
 // that its stream is authorised for.
 func isAbandoned(v fsm.View, l fsm.Leased, claims []claim) (abandoned bool) {
 	for _, c := range claims {
+		n, owner := types.Unscope(c.stream.owner)
+		if n != l.Task.Namespace() {
+			continue
+		}
 		if _, held := c.listed[l.Lease]; held {
 			return false
 		}
-		if c.stream.owner == "" {
+		if owner == "" {
 			abandoned = true
-		} else if t, ok := v.Task(l.Task); ok && slices.Contains(c.stream.queues, t.Queue) {
+		} else if t, ok := v.In(l.Task.Namespace()).Task(l.Task); ok && slices.Contains(c.stream.queues, types.Scope(n, t.Queue)) {
 			abandoned = true
 		}
 	}
@@ -410,7 +415,7 @@ func (s *Scheduler) runReturns(ctx context.Context) bool {
 	}
 	cs := make([]*fsm.Command, len(batch))
 	for i, e := range batch {
-		cs[i] = &fsm.Command{Body: &fsm.ReturnLease{Task: e.task, Lease: e.lease}}
+		cs[i] = fsm.NewCommand(e.task.Namespace(), &fsm.ReturnLease{Task: e.task, Lease: e.lease})
 	}
 	err := s.propose(ctx, cs...)
 	if err == nil || refused(err) {
@@ -422,13 +427,13 @@ func (s *Scheduler) runReturns(ctx context.Context) bool {
 	return syncx.Sleep(ctx, errandPause)
 }
 
-// runExtensions proposes one command of extensions. It says false when there are none.
+// runExtensions proposes one batch of extensions. It says false when there are none.
 func (s *Scheduler) runExtensions(ctx context.Context) bool {
 	items := s.host.extensions()
 	if len(items) == 0 {
 		return false
 	}
-	err := s.propose(ctx, &fsm.Command{Body: &fsm.ExtendLeases{Items: items}})
+	err := s.propose(ctx, fsm.ExtendCommands(items, 0)...)
 	if err != nil && !refused(err) {
 		s.host.unextended(items)
 		s.log.Debug("failed to extend leases", "count", len(items), "err", err)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // stamp gives what an entry of cs should carry. It looks at the queues that cs can
@@ -53,13 +54,13 @@ func (b *books) followLocked(c *fsm.Command, max int, offers []fsm.Offer) []fsm.
 		return b.reachLocked(body.Task, false, max, offers)
 	case *fsm.AdvanceFunction:
 		for i := range body.Calls {
-			offers = b.callLocked(&body.Calls[i], max, offers)
+			offers = b.callLocked(c.Stamp.Namespace, &body.Calls[i], max, offers)
 		}
 		if body.Then >= fsm.ThenReturn { // the end of a method starts the entity's next call
 			return b.reachLocked(body.Task, false, max, offers)
 		}
 	case *fsm.StartExecution:
-		for _, q := range b.starts.get(body.Name, body.Version) {
+		for _, q := range b.starts.get(types.Scope(c.Stamp.Namespace, body.Name), body.Version) {
 			offers = b.hintLocked(b.domainLocked(q, body.Domains), "", max, offers)
 		}
 	}
@@ -67,14 +68,14 @@ func (b *books) followLocked(c *fsm.Command, max int, offers []fsm.Offer) []fsm.
 }
 
 // callLocked appends offers for the tasks that a function's call can make ready.
-func (b *books) callLocked(c *fsm.Call, max int, offers []fsm.Offer) []fsm.Offer {
+func (b *books) callLocked(n fsm.Namespace, c *fsm.Call, max int, offers []fsm.Offer) []fsm.Offer {
 	switch {
 	case c.StartsExecution():
-		for _, q := range b.starts.get(c.Name, c.Version) {
+		for _, q := range b.starts.get(types.Scope(n, c.Name), c.Version) {
 			offers = b.hintLocked(q, "", max, offers)
 		}
 	case c.Kind.HasEffect() && !c.Local:
-		return b.hintLocked(c.Queue(), "", max, offers)
+		return b.hintLocked(types.Scope(n, c.Queue()), "", max, offers)
 	}
 	return offers
 }
@@ -118,9 +119,10 @@ func (b *books) domainLocked(q fsm.Queue, ds []fsm.Domain) fsm.Queue {
 	if len(ds) == 0 {
 		return q
 	}
+	namespace, plain := types.Unscope(q)
 	list := ""
 	for _, d := range ds {
-		if d.Type == string(q) {
+		if d.Type == string(plain) {
 			list = d.Domain
 			break
 		}
@@ -133,7 +135,7 @@ func (b *books) domainLocked(q fsm.Queue, ds []fsm.Domain) fsm.Queue {
 		if name == "" || name == "NO_DOMAIN" {
 			return q
 		}
-		in := fsm.Queue(name) + ":" + q
+		in := types.Scope(namespace, fsm.Queue(name)+":"+plain)
 		if b.queues[in] != nil && b.queues[in].head() != nil {
 			return in
 		}
@@ -143,12 +145,14 @@ func (b *books) domainLocked(q fsm.Queue, ds []fsm.Domain) fsm.Queue {
 
 // kindName is the task type of a queue.
 func kindName(q fsm.Queue) string {
-	return string(q[strings.LastIndexByte(string(q), ':')+1:])
+	n, plain := types.Unscope(string(q))
+	return types.Scope(n, plain[strings.LastIndexByte(plain, ':')+1:])
 }
 
 // recordsPolls reports whether State must know that q has workers. State uses that to select a domain, and to report
 // a function version without workers.
 func recordsPolls(q fsm.Queue) bool {
+	_, q = types.Unscope(q)
 	return q.HasFunctionVersion() || strings.IndexByte(string(q), ':') >= 0
 }
 

@@ -38,10 +38,7 @@ func (st Steps) Unsent() { st.s.host.resend() }
 func (st Steps) Errands() []*fsm.Command {
 	var cs []*fsm.Command
 	for _, e := range st.s.host.takeReturns() {
-		cs = append(cs, &fsm.Command{Body: &fsm.ReturnLease{Task: e.task, Lease: e.lease}})
+		cs = append(cs, fsm.NewCommand(e.task.Namespace(), &fsm.ReturnLease{Task: e.task, Lease: e.lease}))
 	}
-	if items := st.s.host.extensions(); len(items) > 0 {
-		cs = append(cs, &fsm.Command{Body: &fsm.ExtendLeases{Items: items}})
-	}
-	return cs
+	return append(cs, fsm.ExtendCommands(st.s.host.extensions(), 0)...)
 }

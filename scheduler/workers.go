@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 const (
@@ -21,14 +22,15 @@ const (
 	speedSeconds = 10
 )
 
-// Worker summarizes the streams and polls of one worker name on a node.
+// Worker summarizes the streams and polls of one worker name in one namespace on a node. Its names are plain.
 type Worker struct {
-	Name   string
-	Queues []fsm.Queue   // ascending
-	Polls  bool          // the worker has no stream
-	Free   int           // free slots
-	Rate   float64       // tasks per second that were recently dispatched to the worker
-	Silent time.Duration // since its last poll ended, or its suspended stream last sent data; otherwise 0
+	Namespace fsm.Namespace `json:",omitempty"`
+	Name      string
+	Queues    []fsm.Queue   // ascending
+	Polls     bool          // the worker has no stream
+	Free      int           // free slots
+	Rate      float64       // tasks per second that were recently dispatched to the worker
+	Silent    time.Duration // since its last poll ended, or its suspended stream last sent data; otherwise 0
 	// Blocked is how long the worker has been unable to start the tasks of BlockedQueues; 0 if it can start all tasks.
 	Blocked       time.Duration
 	BlockedQueues []fsm.Queue
@@ -53,8 +55,9 @@ type poller struct {
 // Workers returns the workers that request tasks from this node, unordered. It omits the built-in workers.
 func (s *Scheduler) Workers() []Worker {
 	var all []Worker
-	for name, w := range s.host.workers(time.Now()) {
-		if !strings.HasPrefix(name, "$") {
+	for _, w := range s.host.workers(time.Now()) {
+		if !strings.HasPrefix(w.Name, "$") {
+			w.Queues, w.BlockedQueues = types.UnscopeAll(w.Namespace, w.Queues), types.UnscopeAll(w.Namespace, w.BlockedQueues)
 			slices.Sort(w.Queues)
 			w.Queues = slices.Compact(w.Queues)
 			all = append(all, *w)
@@ -65,20 +68,22 @@ func (s *Scheduler) Workers() []Worker {
 
 func (h *host) workers(now time.Time) map[string]*Worker {
 	all := map[string]*Worker{}
-	named := func(name string) *Worker {
-		if all[name] == nil {
-			all[name] = &Worker{Name: name, Polls: true, Silent: math.MaxInt64}
+	named := func(n fsm.Namespace, name string) *Worker {
+		key := types.Scope(n, name)
+		if all[key] == nil {
+			all[key] = &Worker{Namespace: n, Name: name, Polls: true, Silent: math.MaxInt64}
 		}
-		return all[name]
+		return all[key]
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for k, p := range h.pollers {
-		w := named(k.worker)
+		n, _ := types.Unscope(k.queue)
+		w := named(n, k.worker)
 		w.Queues, w.Rate, w.Silent = append(w.Queues, k.queue), w.Rate+p.handed.rate(now), min(w.Silent, pollerKept, max(0, now.Sub(p.seen)))
 	}
 	for _, st := range h.streams {
-		w := named(st.worker)
+		w := named(st.namespace(), st.worker)
 		var silent time.Duration
 		if st.suspended != nil {
 			silent = max(0, now.Sub(st.suspended.seen))

@@ -24,8 +24,10 @@ const lingerTime = time.Second
 func (s *Server) resolved(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		req := gate.NewRequest(w, r)
+		r = r.WithContext(&req)
+		req.CutNamespacePrefix(r)
 		s.router.resolve(&req, r)
-		next.ServeHTTP(w, r.WithContext(&req))
+		next.ServeHTTP(w, r)
 	})
 }
 

@@ -1,6 +1,8 @@
 package transport
 
 import (
+	"context"
+
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
 	"github.com/pawlhq/pawl/transport/internal/gate"
@@ -55,6 +57,7 @@ const (
 	CodeDraining         = wire.CodeDraining
 	CodeUnavailable      = wire.CodeUnavailable
 	CodeForeign          = wire.CodeForeign
+	CodeNoNamespace      = wire.CodeNoNamespace
 	CodeWrongCluster     = wire.CodeWrongCluster
 	CodeTLSRequired      = wire.CodeTLSRequired
 	CodeLateBody         = wire.CodeLateBody
@@ -84,5 +87,8 @@ func Describe(err error) Fault { return wire.Describe(err) }
 // for a text that is too long names the field.
 func RequestID(text string) (fsm.RequestID, error) { return wire.RequestID(text) }
 
-// AuditJSON encodes an audit record in the JSON form of the API.
-func AuditJSON(r *access.Record) ([]byte, error) { return service.AuditJSON(r) }
+// AuditJSON encodes an audit record in the JSON form of the API. The View supplies the name of its namespace.
+func AuditJSON(v fsm.View, r *access.Record) ([]byte, error) { return service.AuditJSON(v, r) }
+
+// NamespaceOf returns the namespace of the call that passes its context to a dependency.
+func NamespaceOf(ctx context.Context) fsm.Namespace { return gate.NamespaceOf(ctx) }

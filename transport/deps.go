@@ -83,7 +83,7 @@ type Deps struct {
 	TLS TLS
 	// PeerPolls returns the result of Server.Polls on the other nodes, and the client addresses of the nodes
 	// that did not answer. It is optional.
-	PeerPolls func(ctx context.Context) (found []conductor.PollData, unanswered []string)
+	PeerPolls func(ctx context.Context) (found []conductor.NodePoll, unanswered []string)
 	// Version is that of the program.
 	Version string
 	// Evaluate does a job of the server's own, such as a script, for test calls. Without it

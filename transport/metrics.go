@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"context"
 	"errors"
 	"net"
 	"net/http"
@@ -20,8 +21,8 @@ func (s *Server) figures() []meter.Sample {
 	all = append(all,
 		meter.Connections.Is(float64(s.clients.Load()), "client"),
 		meter.Connections.Is(float64(s.node.Waiters.Watchers.Count()), "watch"))
-	all = append(all, service.AccessMetrics(s.node)...)
-	all = append(all, service.BuildMetrics(s.node)...)
+	all = append(all, service.AccessMetrics(context.Background(), s.node)...)
+	all = append(all, service.BuildMetrics(context.Background(), s.node)...)
 	if s.nodeMetrics != nil {
 		all = append(all, s.nodeMetrics()...)
 	}

@@ -250,7 +250,7 @@ func TestSharedArgumentsKeepTheirSecrets(t *testing.T) {
 
 func TestReportCannotObtainAnotherSecret(t *testing.T) {
 	f := startSecretFunction(t, fsm.Newest)
-	_, encrypt, err := f.site.keys.ReferenceKey()
+	_, encrypt, err := f.site.keys.ReferenceKey(fsm.DefaultNamespace)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -125,9 +125,12 @@ func (rt *router) resolve(req *gate.Request, r *http.Request) {
 
 // ServeHTTP serves a resolved request that is not for the REST API.
 func (rt *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if op := gate.RequestOf(r.Context()).Op; op.RPC {
-		op.Handler.ServeHTTP(w, r)
-		return
+	switch req := gate.RequestOf(r.Context()); {
+	case req.Op.RPC:
+		req.Op.Handler.ServeHTTP(w, r)
+	case req.Op == &gate.Unrouted && req.SelectedPrefix() != "": // A redirect would lose the namespace.
+		http.NotFound(w, r)
+	default:
+		rt.mounts.ServeHTTP(w, r)
 	}
-	rt.mounts.ServeHTTP(w, r)
 }

@@ -187,7 +187,7 @@ func newHTTP(ctx context.Context, h http.Handler, log *slog.Logger) *http.Server
 }
 
 // Polls returns the recent REST polls of this node.
-func (s *Server) Polls() []conductor.PollData { return s.node.REST.Polls() }
+func (s *Server) Polls() []conductor.NodePoll { return s.node.REST.Polls() }
 
 // AccessFindings returns this node's part of the access report, for Deps.PeerFindings of another node.
 func (s *Server) AccessFindings() ([]byte, error) { return json.Marshal(s.node.Gate.OwnFindings()) }

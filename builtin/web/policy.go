@@ -24,6 +24,15 @@ type Policy struct {
 	Allowed []netip.Prefix
 
 	resolver *net.Resolver // nil for the default resolver
+	// namespace and given are set by ForNamespace.
+	namespace string
+	given     func(netip.Addr) bool
+}
+
+// ForNamespace returns a policy in which an allowed range is open only for the addresses that given accepts.
+func (p Policy) ForNamespace(name string, given func(netip.Addr) bool) Policy {
+	p.namespace, p.given = name, given
+	return p
 }
 
 // ParsePolicy reads a comma list of ranges such as 10.0.0.0/8 and single addresses.
@@ -53,10 +62,16 @@ func ParsePolicy(list string) (Policy, error) {
 type RefusedError struct {
 	Address netip.Addr
 	Kind    string // what the address is, such as loopback
+	// Namespace is set if the policy is that of a namespace other than the default one.
+	Namespace string
 }
 
 // Error tells how the address can be opened.
 func (e *RefusedError) Error() string {
+	if e.Namespace != "" {
+		return fmt.Sprintf("address %s is not allowed (%s): to allow it, add it to the allow_addresses setting of the nodes, and to `pawl namespace update %s --allow-addresses`",
+			e.Address, e.Kind, e.Namespace)
+	}
 	return fmt.Sprintf("address %s is not allowed (%s): to allow it, add it to the allow_addresses setting of the nodes", e.Address, e.Kind)
 }
 
@@ -68,17 +83,17 @@ func (p Policy) Check(a netip.Addr) error {
 		target = netip.AddrFrom4([4]byte(b[12:]))
 	}
 	for _, open := range p.Allowed {
-		if open.Contains(target) {
+		if open.Contains(target) && (p.given == nil || p.given(target)) {
 			return nil
 		}
 	}
 	for _, r := range closed {
 		if r.prefix.Contains(target) {
-			return &RefusedError{Address: a, Kind: r.kind}
+			return &RefusedError{Address: a, Kind: r.kind, Namespace: p.namespace}
 		}
 	}
 	if !target.Is4() && !global.Contains(target) {
-		return &RefusedError{Address: a, Kind: "reserved"}
+		return &RefusedError{Address: a, Kind: "reserved", Namespace: p.namespace}
 	}
 	return nil
 }

@@ -32,11 +32,30 @@ type Loader struct {
 	node    Node
 	archive *Archive
 	slots   chan struct{}
+	// namespace is that of the Views. The pipeline step uses the namespace of each command instead.
+	namespace fsm.Namespace
 }
 
 // NewLoader returns a Loader for the node of an Archive.
 func NewLoader(a *Archive) *Loader {
 	return &Loader{node: a.node, archive: a, slots: make(chan struct{}, maxWaiting)}
+}
+
+// In returns the Loader for a namespace.
+func (l *Loader) In(n fsm.Namespace) *Loader {
+	if n == l.namespace {
+		return l
+	}
+	own := *l
+	own.namespace = n
+	return &own
+}
+
+func (l *Loader) view() fsm.View { return l.node.View().In(l.namespace) }
+
+func (l *Loader) viewAt(ctx context.Context, index uint64) (fsm.View, error) {
+	v, err := l.node.At(ctx, index)
+	return v.In(l.namespace), err
 }
 
 // Step returns the pipeline step that lets callers treat archived executions like those in State.
@@ -49,9 +68,10 @@ func (l *Loader) Step() pipeline.Step {
 // prepare loads the executions that a command may run again, and looks up its idempotency key. A lookup counts as
 // blocking only if the local history has gaps, because it then needs a peer.
 func (l *Loader) prepare(ctx context.Context, c *fsm.Command, mayBlock bool) (*fsm.Command, error) {
+	l = l.In(c.Stamp.Namespace)
 	revived := revives(c.Body)
 	if !mayBlock {
-		_, needsLookup := l.node.View().KeyToLookUp(c.Body)
+		_, needsLookup := l.view().KeyToLookUp(c.Body)
 		if len(revived) > 0 || needsLookup && len(l.archive.current().gaps) > 0 {
 			return nil, pipeline.ErrWouldBlock
 		}
@@ -73,7 +93,7 @@ func (l *Loader) retryArchived(ctx context.Context, out fsm.Outcome) (fsm.Outcom
 		if !needsArchive(item.Rejection) {
 			continue
 		}
-		v, err := l.node.At(ctx, out.Position.Index)
+		v, err := l.In(item.Exec.Namespace()).viewAt(ctx, out.Position.Index) // State names only ids of the command's namespace.
 		if err == nil {
 			v, err = v.With(item.Exec, l.archive.Past(ctx, v))
 		}
@@ -113,18 +133,18 @@ func mayRecover(rej *fsm.Rejection) bool {
 
 // provide looks up or loads the data that a rejected command needs. It returns nil if a retry cannot succeed.
 func (l *Loader) provide(ctx context.Context, c *fsm.Command, rejected fsm.Outcome) (*fsm.Command, error) {
-	rej := rejected.Result.Rejection
+	l, rej := l.In(c.Stamp.Namespace), rejected.Result.Rejection
 	if rej.Code == fsm.Conflict && len(revives(c.Body)) == 0 {
 		return nil, nil
 	}
 	// The leader may have responded before this node applied the entry that caused the rejection.
-	if _, err := l.node.At(ctx, rejected.Position.Index); err != nil {
+	if _, err := l.viewAt(ctx, rejected.Position.Index); err != nil {
 		return nil, err
 	}
 	if rej.Exec.IsZero() {
 		return l.withKeyEvidence(ctx, c, true)
 	}
-	v := l.node.View()
+	v := l.view()
 	if _, here := v.Execution(rej.Exec); here {
 		return c, nil // it was loaded meanwhile
 	}
@@ -150,7 +170,7 @@ func (l *Loader) provide(ctx context.Context, c *fsm.Command, rejected fsm.Outco
 
 // Load implements builtin.Archive.
 func (l *Loader) Load(ctx context.Context, index uint64, id fsm.ExecID) (fsm.Outside, error) {
-	v, err := l.node.At(ctx, index)
+	v, err := l.viewAt(ctx, index)
 	if err != nil {
 		return fsm.Outside{}, err
 	}
@@ -167,7 +187,7 @@ func (l *Loader) Load(ctx context.Context, index uint64, id fsm.ExecID) (fsm.Out
 
 // withKeyEvidence looks up the idempotency key of a command, if its outcome depends on the archive.
 func (l *Loader) withKeyEvidence(ctx context.Context, c *fsm.Command, mayBlock bool) (_ *fsm.Command, err error) {
-	v := l.node.View()
+	v := l.view()
 	key, needed := v.KeyToLookUp(c.Body)
 	if !needed {
 		return c, nil
@@ -214,7 +234,7 @@ func (l *Loader) loadFamilies(ctx context.Context, ids []fsm.ExecID) error {
 
 // loadMissing is one pass of loadFamilies. It reports whether it has loaded an execution.
 func (l *Loader) loadMissing(ctx context.Context, ids []fsm.ExecID) (loaded bool, _ error) {
-	v := l.node.View()
+	v := l.view()
 	if v.LastLeft() == 0 {
 		return false, nil
 	}
@@ -265,7 +285,7 @@ func (l *Loader) load(ctx context.Context, v fsm.View, k *fsm.Kept) error {
 		case rej.Code == fsm.Busy && !syncx.Sleep(ctx, busyPause):
 			return ctx.Err()
 		}
-		if v, err = l.node.At(ctx, out.Position.Index); err != nil {
+		if v, err = l.viewAt(ctx, out.Position.Index); err != nil {
 			return err
 		}
 		if _, here := v.Execution(k.Exec); here {

@@ -15,7 +15,7 @@ import (
 // errGap is the error of a local read whose answer depends on a gap.
 var errGap = errors.New("this node lacks some archived executions")
 
-// reader reads the archive as of one View and the current time, for one call.
+// reader reads the archive of the namespace of one View, as of that View and the current time, for one call.
 type reader struct {
 	*Archive
 	ctx      context.Context // of the call; fsm.Past has no parameter for it
@@ -58,6 +58,9 @@ func holesOf(err error) ([]history.Range, error) {
 
 // Kept implements fsm.Past.
 func (r *reader) Kept(id fsm.ExecID) (*fsm.Kept, error) {
+	if id.Namespace() != r.view.Namespace() {
+		return nil, nil
+	}
 	k, err := r.local(id)
 	if errors.Is(err, errGap) {
 		var found *answer
@@ -105,22 +108,23 @@ func (r *reader) Count(status fsm.Status, definition string) (int, bool) {
 	if status != 0 {
 		n.Statuses = []fsm.Status{status}
 	}
+	scoped := types.Scope(r.view.Namespace(), definition)
 	if definition != "" {
-		n.Definitions = []string{definition}
+		n.Definitions = []string{scoped}
 	}
 	c := r.current()
 	if r.affected(n, append(r.store.Holes(r.index), c.ranges(true)...)) || len(c.surplus()) > 0 {
 		return 0, false
 	}
-	sum := r.store.Count(r.index, status, definition, r.expired)
+	sum := r.store.Count(r.index, status, scoped, r.expired)
 	return sum.Number, !sum.Inexact && c.generation == r.store.Generation()
 }
 
 // Scan implements fsm.Past.
 func (r *reader) Scan(q fsm.PastQuery) fsm.PastCursor {
 	scan := history.Scan{At: r.index, Any: q.Any, Key: q.Key, From: q.From, To: q.To, Oldest: q.Oldest, LeftFrom: q.LeftFrom,
-		Behind: history.Key{Created: q.BehindAt, Exec: q.Behind}}
-	n := &need{Definitions: q.Definitions, Statuses: q.Statuses}
+		Behind: history.Key{Created: q.BehindAt, Exec: q.Behind}, Namespace: r.view.Namespace()}
+	n := &need{Definitions: types.ScopeAll(scan.Namespace, q.Definitions), Statuses: q.Statuses}
 	if since := max(q.From, q.LeftFrom); since > 0 && since < r.view.Time() {
 		n.Since = since.Micros()
 	}
@@ -186,7 +190,7 @@ func (c cursor) Next() (*fsm.Kept, error) {
 // Close implements fsm.PastCursor.
 func (c cursor) Close() { c.stop() }
 
-// Leavings returns the executions that were archived after an index, as of a View, in that order. It asks
+// Leavings returns the executions of a View's namespace that were archived after an index, as of a View, in that order. It asks
 // no peer: it ends with an error if this node has a gap there.
 func (a *Archive) Leavings(ctx context.Context, v fsm.View, after uint64) iter.Seq2[*fsm.Kept, error] {
 	return func(yield func(*fsm.Kept, error) bool) {
@@ -204,7 +208,7 @@ func (a *Archive) Leavings(ctx context.Context, v fsm.View, after uint64) iter.S
 				yield(nil, err)
 				return
 			}
-			if r.visible(k) && !yield(r.withChunks(k), nil) || ctx.Err() != nil {
+			if r.visible(k) && k.Exec.Namespace() == v.Namespace() && !yield(r.withChunks(k), nil) || ctx.Err() != nil {
 				return
 			}
 		}

@@ -1,12 +1,14 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
 
 	"github.com/pawlhq/pawl/cluster/history"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 	"github.com/pawlhq/pawl/internal/syncx"
 )
 
@@ -45,17 +47,21 @@ func retentionOf(v fsm.View) *history.Retention {
 // State if executions have expired since its last entry.
 func (a *Archive) expire(ctx context.Context, v fsm.View) error {
 	now := v.At(a.node.Now())
-	cuts, err := a.surplus(now)
-	var commands []fsm.Body
-	for _, c := range cuts {
-		commands = append(commands, c)
+	var commands []*fsm.Command
+	var err error
+	for own := range now.EachNamespace() {
+		cuts, failed := a.surplus(own)
+		for _, c := range cuts {
+			commands = append(commands, fsm.NewCommand(own.Namespace(), c))
+		}
+		err = cmp.Or(err, failed)
 	}
 	if now.Time()-v.Time() > fsm.Millis(RetainEvery.Milliseconds())/2 &&
 		(a.count(now) != a.count(v) || len(now.Manifest().Segments) != len(v.Manifest().Segments)) {
-		commands = append(commands, &fsm.ExtendLeases{}) // which every version refuses without an effect
+		commands = append(commands, &fsm.Command{Body: &fsm.ExtendLeases{}}) // which every version refuses without an effect
 	}
 	for _, c := range commands {
-		if _, failed := a.node.Propose(ctx, &fsm.Command{Body: c}); failed != nil {
+		if _, failed := a.node.Propose(ctx, c); failed != nil {
 			return errors.Join(err, failed)
 		}
 	}
@@ -63,7 +69,7 @@ func (a *Archive) expire(ctx context.Context, v fsm.View) error {
 }
 
 func (a *Archive) count(v fsm.View) history.Sum {
-	return a.store.Count(v.Index(), 0, "", v.Expiry().Expired)
+	return a.store.CountAll(v.Index(), v.Expiry().Expired)
 }
 
 // erasing notes that copies with a tombstone up to an index may be gone from now on.
@@ -117,7 +123,11 @@ func (a *Archive) surplus(v fsm.View) (list []*fsm.CutRetention, err error) {
 	if len(a.current().gaps) > 0 {
 		return nil, a.incomplete()
 	}
-	err = a.store.Surplus(func(definition string, status fsm.Status) *history.Quota {
+	err = a.store.Surplus(func(scoped string, status fsm.Status) *history.Quota {
+		n, definition := types.Unscope(scoped)
+		if n != v.Namespace() {
+			return nil
+		}
 		k := key{definition, status}
 		q, known := all[k]
 		if !known {

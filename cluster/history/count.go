@@ -15,12 +15,23 @@ type Sum struct {
 // packed is the approximate compression ratio. It is used to estimate the disk space of unwritten executions.
 const packed = 4
 
-// Count counts the unexpired executions that were archived as of an index and have the given status and
-// definition. A zero status or an empty definition matches all. Count ignores holes.
+// Count counts the unexpired executions that were archived as of an index and have the given status and scoped
+// definition. A zero status matches all, and an empty name all definitions of its namespace. Count ignores holes.
 func (s *Store) Count(at uint64, status types.Status, definition string, expired Expired) Sum {
-	c := count{at: at, expired: expired, is: func(name string, st types.Status) bool {
-		return (status == 0 || st == status) && (definition == "" || name == definition)
-	}}
+	namespace, plain := types.Unscope(definition)
+	return s.countUnchanged(count{at: at, expired: expired, is: func(name string, st types.Status) bool {
+		n, _ := types.Unscope(name)
+		return (status == 0 || st == status) && (plain == "" && n == namespace || name == definition)
+	}})
+}
+
+// CountAll is Count for all executions of all namespaces.
+func (s *Store) CountAll(at uint64, expired Expired) Sum {
+	return s.countUnchanged(count{at: at, expired: expired, is: func(string, types.Status) bool { return true }})
+}
+
+// countUnchanged counts again if the files have changed meanwhile.
+func (s *Store) countUnchanged(c count) Sum {
 	for tries := 3; ; tries-- {
 		generation := s.Generation()
 		if sum := s.count(c); generation == s.Generation() || tries == 0 {

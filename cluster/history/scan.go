@@ -26,6 +26,8 @@ type Scan struct {
 	LeftFrom types.Millis
 	// Key, unless 0, is the Kept.Key to match. It must also be in Any, and only speeds up the scan.
 	Key uint64
+	// Namespace is the only namespace that the scan returns.
+	Namespace types.Namespace
 }
 
 // Scan yields executions in the order of their creation time. If some may be missing, it yields a *HoleError, and
@@ -119,6 +121,9 @@ func (w *walk) unfold(g *group) {
 
 // first returns the first key that a block or group may contain, or false if none of its executions can match.
 func (w *walk) first(h *head) (first Key, ok bool) {
+	if !slices.ContainsFunc(h.tallies, func(t tally) bool { return w.inNamespace(t.definition) }) {
+		return Key{}, false
+	}
 	if h.number == 0 || h.span.From >= w.At || h.newest < w.From || h.oldest > w.To || !slices.ContainsFunc(h.tallies, w.recent) {
 		return Key{}, false
 	}
@@ -137,6 +142,9 @@ func (w *walk) before(a, b Key) bool { return (a.Compare(b) < 0) == w.Oldest && 
 
 // wants reports whether an execution matches the scan and is visible at its index.
 func (w *walk) wants(r *record) bool {
+	if !w.inNamespace(r.Definition) {
+		return false
+	}
 	return r.Created >= w.From && r.Created <= w.To && (w.Behind.IsZero() || w.before(w.Behind, Key{r.Created, r.Exec})) &&
 		r.LeftAt.Millis() >= w.LeftFrom && meets(w.Any, r.has) && w.store.visible(r, w.At)
 }
@@ -207,4 +215,9 @@ func (w *walk) Pop() any {
 	w.steps[last] = step{}
 	w.steps = w.steps[:last]
 	return next
+}
+
+func (w *walk) inNamespace(definition string) bool {
+	n, _ := types.Unscope(definition)
+	return n == w.Namespace
 }

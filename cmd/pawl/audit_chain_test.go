@@ -8,6 +8,7 @@ import (
 
 	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	"github.com/pawlhq/pawl/cmd/pawl/internal/security"
+	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
 	"github.com/pawlhq/pawl/transport"
 )
@@ -20,7 +21,7 @@ func auditLines(t testing.TB, targets ...string) (lines, heads []string) {
 			Chain: access.ChainAccess, Number: uint64(i + 1), Index: uint64(10 + i), Time: 1_700_000_000_123, Subject: "account:ann", Token: 7,
 			Source: "127.0.0.1", Operation: "op", Action: "token.issue", Target: target, Outcome: "ok", Previous: previous,
 		}
-		line, err := transport.AuditJSON(&r)
+		line, err := transport.AuditJSON(fsm.View{}, &r)
 		if err != nil {
 			t.Fatal(err)
 		}

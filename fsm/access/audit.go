@@ -3,6 +3,8 @@ package access
 import (
 	"crypto/sha256"
 	"encoding/binary"
+
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // Chain identifies one hash chain of the audit log. Each chain has its own capacity, so that many records of
@@ -48,7 +50,7 @@ type Record struct {
 	// Index is the log index of the change.
 	Index     uint64
 	Time      int64
-	Namespace Namespace
+	Namespace types.Namespace
 	Subject   Subject
 	Token     TokenID
 	// Source is the network address of the caller.

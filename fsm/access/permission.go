@@ -1,5 +1,5 @@
 // Package access defines who may do which operation: permissions, roles, subjects, tokens, bindings and
-// audit records. It is deterministic and has no dependencies. The state machine stores these values, and
+// audit records. It is deterministic. The state machine stores these values, and
 // the API boundary decides each call from Rules, which is an immutable copy of them.
 package access
 

@@ -3,6 +3,8 @@ package access
 import (
 	"errors"
 	"slices"
+
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // The reasons why a credential is not accepted.
@@ -27,11 +29,13 @@ type Settings struct {
 // Contents is everything that State stores about access, with each list in a stable order.
 type Contents struct {
 	Settings
-	Accounts  []Account
-	Tokens    []Token
-	Roles     []Role // without the built-in roles
-	Bindings  []Binding
-	Providers []Provider
+	// Namespaces starts with the default namespace. An empty list stands for that one alone.
+	Namespaces []NamespaceInfo
+	Accounts   []Account
+	Tokens     []Token
+	Roles      []Role // without the built-in roles
+	Bindings   []Binding
+	Providers  []Provider
 }
 
 // Caller is an authenticated caller. It is immutable.
@@ -46,12 +50,17 @@ type Caller struct {
 	Expires int64
 }
 
-// Rules authenticates and authorises callers. It is immutable and safe for concurrent use, so its Contents must
-// not be modified. Authenticate, Check and the Allows methods do not allocate, except for the queue of a build.
+// Rules authenticates callers, and authorises them in one namespace. It is immutable and safe for concurrent use, so its
+// Contents must not be modified. Authenticate, Check and the Allows methods do not allocate, except for the queue of a build.
 type Rules struct {
+	// Contents has only the accounts, tokens and bindings of the namespace, with relative subjects.
 	Contents
-	tokens map[TokenID]*indexedToken
-	grants map[grantKey][]string // the patterns, which are Everything for a binding without any
+	Namespace NamespaceInfo
+	grants    map[grantKey][]string // the patterns, which are Everything for a binding without any
+	// The rules of all namespaces share these indexes.
+	tokens   map[TokenID]*indexedToken
+	byNumber map[types.Namespace]*Rules
+	byName   map[string]*Rules
 }
 
 type indexedToken struct {
@@ -65,9 +74,23 @@ type grantKey struct {
 	permission Permission
 }
 
-// NewRules indexes the contents, and takes ownership of them.
+// NewRules indexes the contents, and takes ownership of them. It returns the rules of the default namespace.
 func NewRules(c Contents) *Rules {
-	rs := &Rules{Contents: c, tokens: make(map[TokenID]*indexedToken, len(c.Tokens)), grants: map[grantKey][]string{}}
+	if len(c.Namespaces) == 0 {
+		c.Namespaces = []NamespaceInfo{{NamespaceSettings: NamespaceSettings{Name: types.DefaultNamespaceName}}}
+	}
+	tokens, byNumber, byName := indexTokens(&c), map[types.Namespace]*Rules{}, map[string]*Rules{}
+	for _, x := range c.Namespaces {
+		rs := &Rules{Contents: ownContents(c, &x), Namespace: x, grants: map[grantKey][]string{}, tokens: tokens, byNumber: byNumber, byName: byName}
+		byNumber[x.Number], byName[x.Name] = rs, rs
+	}
+	root := byNumber[types.DefaultNamespace]
+	root.indexBindings(c.Bindings)
+	return root
+}
+
+func indexTokens(c *Contents) map[TokenID]*indexedToken {
+	tokens := make(map[TokenID]*indexedToken, len(c.Tokens))
 	disabled := map[Subject]bool{}
 	for _, a := range c.Accounts {
 		disabled[AccountSubject(a.Name)] = a.Disabled
@@ -78,23 +101,49 @@ func NewRules(c Contents) *Rules {
 		if t.IsLogin() {
 			caller.Name = t.Description
 		}
-		rs.tokens[t.ID] = &indexedToken{hash: t.Hash, disabled: t.Disabled || disabled[t.Subject], caller: caller}
+		tokens[t.ID] = &indexedToken{hash: t.Hash, disabled: t.Disabled || disabled[t.Subject], caller: caller}
 	}
+	return tokens
+}
+
+// indexBindings fills the grants of all namespaces. Only a binding in the default namespace gives a permission on the
+// cluster, and only ClusterAdmin gives permissions in other namespaces.
+func (rs *Rules) indexBindings(bindings []Binding) {
 	roles := map[string]Role{}
-	for _, r := range slices.Concat(c.Roles, BuiltInRoles()) {
+	for _, r := range slices.Concat(rs.Roles, BuiltInRoles()) {
 		roles[r.Name] = r
 	}
-	for _, b := range c.Bindings {
-		patterns := b.Patterns
+	for _, b := range bindings {
+		patterns, own := b.Patterns, rs.In(b.Namespace)
 		if len(patterns) == 0 {
 			patterns = []string{Everything}
 		}
 		for _, permission := range roles[b.Role].Permissions {
-			key := grantKey{b.Subject, permission}
-			rs.grants[key] = append(rs.grants[key], patterns...)
+			switch {
+			case !permission.IsOfCluster():
+				own.grant(b.Subject, permission, patterns)
+			case own == rs:
+				for _, x := range rs.Namespaces {
+					rs.In(x.Number).grantOnCluster(b.Subject, permission)
+				}
+			}
 		}
 	}
-	return rs
+}
+
+func (rs *Rules) grant(x Subject, permission Permission, patterns []string) {
+	key := grantKey{x, permission}
+	rs.grants[key] = append(rs.grants[key], patterns...)
+}
+
+func (rs *Rules) grantOnCluster(x Subject, permission Permission) {
+	granted := []Permission{permission}
+	if permission == ClusterAdmin && rs.Namespace.Number != types.DefaultNamespace {
+		granted = slices.DeleteFunc(Permissions(), func(p Permission) bool { return p == ClusterRead })
+	}
+	for _, p := range granted {
+		rs.grant(x, p, []string{Everything})
+	}
 }
 
 // Authenticate returns the caller that a credential identifies at a time.
@@ -172,7 +221,7 @@ func (rs *Rules) Patterns(c *Caller, permission Permission) []string {
 	return slices.Compact(patterns)
 }
 
-// Account returns the account with a name.
+// Account returns the account of the namespace with a name.
 func (rs *Rules) Account(name string) (Account, bool) {
 	return find(rs.Accounts, func(a Account) bool { return a.Name == name })
 }

@@ -1,6 +1,10 @@
 package access
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/pawlhq/pawl/fsm/types"
+)
 
 // Subject names a caller or a group of callers: account:NAME, user:PROVIDER/SUB, group:PROVIDER/NAME or
 // cert:NAME. The values Root and Anonymous cannot be bound to roles.
@@ -58,15 +62,6 @@ func (s Subject) Bindable() bool {
 	return hasProvider || (kind == KindAccount || kind == KindCertificate) && rest != ""
 }
 
-// Namespace is the number of a namespace. Stamps, bindings and audit records store it.
-type Namespace uint32
-
-// DefaultNamespace is the only namespace that exists.
-const DefaultNamespace Namespace = 0
-
-// DefaultNamespaceName is the name of DefaultNamespace.
-const DefaultNamespaceName = "default"
-
 // Account is a named identity for a program. Times in this package are Unix milliseconds of cluster time.
 type Account struct {
 	Name        string
@@ -84,7 +79,7 @@ type Tag struct{ Key, Value string }
 
 // Binding grants a role to a subject. A subject has at most one binding for each role and namespace.
 type Binding struct {
-	Namespace Namespace
+	Namespace types.Namespace
 	Subject   Subject
 	Role      string
 	// Patterns restricts the role to matching names. An empty list means all names.

@@ -5,15 +5,17 @@ import (
 
 	"github.com/pawlhq/pawl/fsm/access"
 	"github.com/pawlhq/pawl/fsm/store"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // AccessStamp records the decision that admitted a command. The API boundary decides, and the state machine
 // only checks that the decision is still current. The meaning of roles is therefore no part of the log.
 //
-// The zero value marks a command of the cluster itself, or any command in a cluster without a key. Like
+// A RulesAt of 0 marks a command of the cluster itself, or any command in a cluster without a key. Like
 // Command.Proof, a Stamp may differ when a request is repeated.
 type AccessStamp struct {
-	Namespace access.Namespace
+	// Namespace is the namespace in which the command runs. It is also set in a cluster without a key.
+	Namespace types.Namespace
 	// RulesAt is the revision of the access rules that admitted the command.
 	RulesAt uint64
 	// Credential is the caller's token, or 0 for another kind of credential.
@@ -97,11 +99,4 @@ func checkDescription(text string) *Rejection {
 		return BadField("description", "has ", Itoa(int64(len(text))), " bytes; at most ", Itoa(MaxDescription), " are allowed")
 	}
 	return checkText("description", text)
-}
-
-func checkNamespace(n access.Namespace) *Rejection {
-	if n != access.DefaultNamespace {
-		return BadField("namespace", "must be ", access.DefaultNamespaceName)
-	}
-	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
 	"github.com/pawlhq/pawl/fsm/store"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // RecordOperation only writes an audit record. The API boundary commits it before an operation that has no
@@ -35,7 +36,7 @@ func (c *RecordDenials) validate() (rej *Rejection) {
 		return BadField("denials", "needs 1 to ", Itoa(MaxDenials), " entries")
 	}
 	for _, d := range c.Denials {
-		rej = FirstRejection(rej, checkText("subject", string(d.Subject)), checkText("source", d.Source), checkText("operation", d.Operation), checkText("reason", d.Reason))
+		rej = FirstRejection(rej, checkNamespace(d.Namespace), checkText("subject", string(d.Subject)), checkText("source", d.Source), checkText("operation", d.Operation), checkText("reason", d.Reason))
 	}
 	return rej
 }
@@ -49,6 +50,7 @@ type Denial struct {
 	Token                     access.TokenID
 	Source, Operation, Reason string
 	Count                     uint64
+	Namespace                 types.Namespace
 }
 
 func (d *Denial) fields(f *store.Codec) {
@@ -58,6 +60,7 @@ func (d *Denial) fields(f *store.Codec) {
 	store.Str(f, 4, &d.Operation)
 	store.Str(f, 5, &d.Reason)
 	store.Num(f, 6, &d.Count)
+	store.Num(f, 7, &d.Namespace)
 }
 
 // SetAuditSink sets the sink that receives the audit log, starting with the oldest stored record. An empty

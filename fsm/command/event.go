@@ -129,24 +129,25 @@ const (
 // Event tells one thing that an entry did. Events order by (index, position in the
 // entry); fields that do not belong to the kind are zero.
 type Event struct {
-	Kind     EventKind
-	Status   types.Status // TaskStatus of tasks in Task
-	Task     types.TaskStatus
-	Retries  bool   // TaskFailed, TaskTimedOut: another attempt follows
-	Serial   uint32 // task
-	Exec     types.ExecID
-	Ref      string // reference name with suffix; for definitions, task types and queues their name; for a start or an end, the definition
-	Retry    uint32
-	Lost     bool         // TaskTimedOut: the worker did not renew its short lease
-	Defined  bool         // the end of an execution: a definition with the name in Ref is registered
-	Internal bool         // the start or the end of a replay job, which metrics omit
-	Delay    types.Millis // TaskScheduled
-	Waited   types.Millis // TaskLeased: how long it was ready; the end of an execution: its duration
-	Queue    Queue
-	Lease    Lease
-	Slot     Slot
-	Reason   string
-	Told     *Told // TaskStateChanged
+	Kind      EventKind
+	Status    types.Status // TaskStatus of tasks in Task
+	Task      types.TaskStatus
+	Retries   bool            // TaskFailed, TaskTimedOut: another attempt follows
+	Namespace types.Namespace `json:",omitempty"`
+	Serial    uint32          // task
+	Exec      types.ExecID
+	Ref       string // reference name with suffix; for definitions, task types and queues their name; for a start or an end, the definition
+	Retry     uint32
+	Lost      bool         // TaskTimedOut: the worker did not renew its short lease
+	Defined   bool         // the end of an execution: a definition with the name in Ref is registered
+	Internal  bool         // the start or the end of a replay job, which metrics omit
+	Delay     types.Millis // TaskScheduled
+	Waited    types.Millis // TaskLeased: how long it was ready; the end of an execution: its duration
+	Queue     Queue
+	Lease     Lease
+	Slot      Slot
+	Reason    string
+	Told      *Told // TaskStateChanged
 }
 
 // Told is one event of a step's onStateChange.

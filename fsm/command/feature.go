@@ -123,3 +123,9 @@ var FeatureForwardOnly = &Feature{ForwardOnly, "forward-only functions are unava
 var featureRelease = &Feature{RecordedOwners, "names can be released only after all nodes are upgraded"}
 
 var featurePrograms = &Feature{RecordedOwners, "the programs of workers are recorded only after all nodes are upgraded"}
+
+// Namespaces is the State version from which namespaces can be created.
+const Namespaces = Version19
+
+// FeatureNamespaces covers the commands that manage namespaces.
+var FeatureNamespaces = &Feature{Namespaces, "namespaces are unavailable until all nodes are upgraded"}

@@ -35,8 +35,8 @@ func TestNoFieldOfAStoredStructIsForgotten(t *testing.T) {
 	checkListed(t, c, c.Fields)
 	e := &command.Entry{}
 	checkListed(t, e, e.Fields)
-	s := &state.Scalars{}
-	checkListed(t, s, s.Fields)
+	s := &allScalars{}
+	checkListed(t, s, s.fields)
 	for row, fields := range apply.NewState(0).Blank() {
 		checkListed(t, row, fields)
 	}

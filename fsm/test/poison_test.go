@@ -79,13 +79,13 @@ func TestFaultInACommandLeavesNoTrace(t *testing.T) {
 	w.define(twoSteps)
 	id, other := w.start("two", `{}`), w.start("two", `{}`)
 	heal := w.poison(types.TaskID{Exec: id, Serial: 1})
-	digest, scalars := w.a.Log.Digest(), w.a.Scalars
+	digest, scalars := w.a.Log.Digest(), allScalars{w.a.Scalars, w.a.NamespaceScalars}
 	out := w.apply(&command.Entry{Commands: []*command.Command{{Body: &command.UpdateTask{Exec: id, Ref: "t1", Status: types.TaskStatusCompleted}, RequestID: command.RequestID{1}}}})
 	if r := out.Results[0].Rejection; r == nil || r.Code != command.Faulted {
 		t.Fatalf("got %+v", out.Results[0])
 	}
 	scalars.Index = w.index
-	if w.a.Log.Digest() != digest || w.a.Scalars != scalars {
+	if w.a.Log.Digest() != digest || (allScalars{w.a.Scalars, w.a.NamespaceScalars}) != scalars {
 		t.Fatal("the fault left a trace")
 	}
 	// The commands beside it are done.

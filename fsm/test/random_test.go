@@ -265,11 +265,11 @@ func (c *chaos) step() {
 func (c *chaos) lone() {
 	e := &command.Entry{Commands: []*command.Command{c.stamped(c.command())}}
 	quiet := c.now == c.a.Now && !apply.AnswerExpires(c.a)
-	digest, scalars := c.a.Log.Digest(), c.a.Scalars
+	digest, scalars := c.a.Log.Digest(), allScalars{c.a.Scalars, c.a.NamespaceScalars}
 	out := c.apply(e)
 	if quiet && out.Results[0].Rejection != nil {
 		scalars.Index = c.a.Index
-		if c.a.Log.Digest() != digest || c.a.Scalars != scalars {
+		if c.a.Log.Digest() != digest || (allScalars{c.a.Scalars, c.a.NamespaceScalars}) != scalars {
 			c.t.Fatalf("index %d: %T was refused (%v) and left a trace", c.index, e.Commands[0].Body, out.Results[0].Rejection)
 		}
 	}

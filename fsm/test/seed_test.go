@@ -67,7 +67,7 @@ func TestSeededIDsSortByCreationOverAllIncarnations(t *testing.T) {
 			}
 			for range 2 { // the second term must not use up the counter
 				id := s.must(&command.BeginTerm{Node: testNode, Seed: seed}, &command.StartExecution{Name: "w"})
-				if parsed, err := types.ParseExecID(id.String()); err != nil || parsed != id || id.Compare(last) <= 0 || id.Hi&state.MaxIDShard != 0 {
+				if parsed, err := types.ParseExecID(id.String()); err != nil || parsed != id || id.Compare(last) <= 0 || id.Namespace() != types.DefaultNamespace {
 					t.Fatalf("got %s (%v), want a valid later id than %s with free shard bits", id, err, last)
 				}
 				last, created[id] = id, s.Index

@@ -65,11 +65,12 @@ func storedFormats() []storedFormat {
 		}
 	}
 	formats = append(formats, tableFormats(reflect.ValueOf(&apply.BlankState(1).Tables).Elem())...)
+	formats = append(formats, tableFormats(reflect.ValueOf(&apply.BlankState(1).ClusterTables).Elem())...)
 	reviving := &state.Execution{Sweep: state.SweepReviving}
 	return append(formats,
 		formatOf("Entry", &command.Entry{}, (*command.Entry).Fields),
 		formatOf("Command", &command.Command{Body: &command.PauseQueue{}}, (*command.Command).Fields),
-		formatOf("scalars", &state.Scalars{}, (*state.Scalars).Fields),
+		formatOf("scalars", &allScalars{}, (*allScalars).fields),
 		formatOf("Executions.Revival", &reviving.Revival, func(_ **state.Revival, f *store.Codec) { reviving.Fields(f) }),
 		formatOf("Intervention", &state.Intervention{}, (*state.Intervention).Fields),
 		formatOf("callInfo", &state.CallInfo{}, (*state.CallInfo).Fields),
@@ -81,6 +82,14 @@ func storedFormats() []storedFormat {
 		formatOf("repairReceipt", &apply.RepairReceipt{}, (*apply.RepairReceipt).Fields),
 	)
 }
+
+// allScalars is the content of the default namespace's row of state.TableMeta.
+type allScalars struct {
+	state.Scalars
+	state.NamespaceScalars
+}
+
+func (s *allScalars) fields(f *store.Codec) { state.ScalarFields(f, &s.Scalars, &s.NamespaceScalars) }
 
 type storedRecord interface{ Fields(*store.Codec) }
 

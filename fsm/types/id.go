@@ -41,6 +41,11 @@ func ParseNodeID(s string) (NodeID, error) {
 // of the execution has its serial there.
 type ExecID struct{ Hi, Lo uint64 }
 
+// NewExecID returns an id of the default namespace. The caller must have checked the range of each field.
+func NewExecID(counter uint64, incarnation uint8, ordinal uint32) ExecID {
+	return ExecID{Hi: counter<<16 | IDVersion<<12, Lo: IDVariant<<62 | uint64(incarnation)<<56 | uint64(ordinal)<<36}
+}
+
 // TaskID names one attempt: its execution and a serial from 1.
 type TaskID struct {
 	Exec   ExecID

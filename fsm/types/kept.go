@@ -6,7 +6,7 @@ type Kept struct {
 	// Left is the index of the entry that archived the execution. A restored execution is archived again later, and
 	// the new copy replaces the old one.
 	Left       uint64
-	Definition string
+	Definition string // scoped; see Scope
 	Status     Status
 	Created    Millis
 	LeftAt     Micros // start of its age: its end time, or before State version 8 its archiving time
@@ -34,3 +34,9 @@ type Kept struct {
 
 // ChunkBytes is the maximum size of a chunk. It is part of the stored format.
 const ChunkBytes = 1 << 20
+
+// PlainDefinition returns the name of the definition within its namespace.
+func (k *Kept) PlainDefinition() string {
+	_, name := Unscope(k.Definition)
+	return name
+}

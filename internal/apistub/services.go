@@ -2725,6 +2725,102 @@ func (UnimplementedListenerServiceHandler) Drop(context.Context, *v1.DropNotices
 	return nil, unimplemented("pawl.api.v1.ListenerService.Drop")
 }
 
+// The full name of NamespaceService, and the URL paths of its RPCs.
+const (
+	NamespaceServiceName            = "pawl.api.v1.NamespaceService"
+	NamespaceServiceListProcedure   = "/pawl.api.v1.NamespaceService/List"
+	NamespaceServiceCreateProcedure = "/pawl.api.v1.NamespaceService/Create"
+	NamespaceServiceUpdateProcedure = "/pawl.api.v1.NamespaceService/Update"
+	NamespaceServiceDeleteProcedure = "/pawl.api.v1.NamespaceService/Delete"
+)
+
+// NewNamespaceServiceClient returns a client of pawl.api.v1.NamespaceService.
+func NewNamespaceServiceClient(httpClient connect.HTTPClient, baseURL string, options ...connect.ClientOption) apiv1client.NamespaceServiceClient {
+	b := newClientBuilder(v1.File_pawl_api_v1_namespace_proto.Services().ByName("NamespaceService"), httpClient, baseURL, options)
+	return &namespaceServiceClient{
+		rpcList:   b.unary("List", connect.IdempotencyNoSideEffects, (*v1.ListNamespacesResponse)(nil)),
+		rpcCreate: b.unary("Create", connect.IdempotencyUnknown, (*v1.NamespaceChangeResponse)(nil)),
+		rpcUpdate: b.unary("Update", connect.IdempotencyUnknown, (*v1.NamespaceChangeResponse)(nil)),
+		rpcDelete: b.unary("Delete", connect.IdempotencyUnknown, (*v1.NamespaceChangeResponse)(nil)),
+	}
+}
+
+type namespaceServiceClient struct {
+	rpcList   unaryClient
+	rpcCreate unaryClient
+	rpcUpdate unaryClient
+	rpcDelete unaryClient
+}
+
+func (c *namespaceServiceClient) List(ctx context.Context, req *v1.ListNamespacesRequest) (*v1.ListNamespacesResponse, error) {
+	res, err := c.rpcList.call(ctx, req)
+	typed, _ := res.(*v1.ListNamespacesResponse)
+	return typed, err
+}
+
+func (c *namespaceServiceClient) Create(ctx context.Context, req *v1.CreateNamespaceRequest) (*v1.NamespaceChangeResponse, error) {
+	res, err := c.rpcCreate.call(ctx, req)
+	typed, _ := res.(*v1.NamespaceChangeResponse)
+	return typed, err
+}
+
+func (c *namespaceServiceClient) Update(ctx context.Context, req *v1.UpdateNamespaceRequest) (*v1.NamespaceChangeResponse, error) {
+	res, err := c.rpcUpdate.call(ctx, req)
+	typed, _ := res.(*v1.NamespaceChangeResponse)
+	return typed, err
+}
+
+func (c *namespaceServiceClient) Delete(ctx context.Context, req *v1.DeleteNamespaceRequest) (*v1.NamespaceChangeResponse, error) {
+	res, err := c.rpcDelete.call(ctx, req)
+	typed, _ := res.(*v1.NamespaceChangeResponse)
+	return typed, err
+}
+
+// NamespaceServiceHandler is an implementation of pawl.api.v1.NamespaceService.
+type NamespaceServiceHandler interface {
+	List(context.Context, *v1.ListNamespacesRequest) (*v1.ListNamespacesResponse, error)
+	Create(context.Context, *v1.CreateNamespaceRequest) (*v1.NamespaceChangeResponse, error)
+	Update(context.Context, *v1.UpdateNamespaceRequest) (*v1.NamespaceChangeResponse, error)
+	Delete(context.Context, *v1.DeleteNamespaceRequest) (*v1.NamespaceChangeResponse, error)
+}
+
+// NewNamespaceServiceHandler returns the path prefix of pawl.api.v1.NamespaceService, and an HTTP handler that calls service.
+func NewNamespaceServiceHandler(service NamespaceServiceHandler, options ...connect.HandlerOption) (string, http.Handler) {
+	h := newServiceHandler(v1.File_pawl_api_v1_namespace_proto.Services().ByName("NamespaceService"), options)
+	h.addUnary("List", connect.IdempotencyNoSideEffects, (*v1.ListNamespacesRequest)(nil), func(ctx context.Context, req proto.Message) (proto.Message, error) {
+		return service.List(ctx, req.(*v1.ListNamespacesRequest))
+	})
+	h.addUnary("Create", connect.IdempotencyUnknown, (*v1.CreateNamespaceRequest)(nil), func(ctx context.Context, req proto.Message) (proto.Message, error) {
+		return service.Create(ctx, req.(*v1.CreateNamespaceRequest))
+	})
+	h.addUnary("Update", connect.IdempotencyUnknown, (*v1.UpdateNamespaceRequest)(nil), func(ctx context.Context, req proto.Message) (proto.Message, error) {
+		return service.Update(ctx, req.(*v1.UpdateNamespaceRequest))
+	})
+	h.addUnary("Delete", connect.IdempotencyUnknown, (*v1.DeleteNamespaceRequest)(nil), func(ctx context.Context, req proto.Message) (proto.Message, error) {
+		return service.Delete(ctx, req.(*v1.DeleteNamespaceRequest))
+	})
+	return h.prefix, h
+}
+
+// UnimplementedNamespaceServiceHandler returns connect.CodeUnimplemented from all methods.
+type UnimplementedNamespaceServiceHandler struct{}
+
+func (UnimplementedNamespaceServiceHandler) List(context.Context, *v1.ListNamespacesRequest) (*v1.ListNamespacesResponse, error) {
+	return nil, unimplemented("pawl.api.v1.NamespaceService.List")
+}
+
+func (UnimplementedNamespaceServiceHandler) Create(context.Context, *v1.CreateNamespaceRequest) (*v1.NamespaceChangeResponse, error) {
+	return nil, unimplemented("pawl.api.v1.NamespaceService.Create")
+}
+
+func (UnimplementedNamespaceServiceHandler) Update(context.Context, *v1.UpdateNamespaceRequest) (*v1.NamespaceChangeResponse, error) {
+	return nil, unimplemented("pawl.api.v1.NamespaceService.Update")
+}
+
+func (UnimplementedNamespaceServiceHandler) Delete(context.Context, *v1.DeleteNamespaceRequest) (*v1.NamespaceChangeResponse, error) {
+	return nil, unimplemented("pawl.api.v1.NamespaceService.Delete")
+}
+
 // The full name of QueueService, and the URL paths of its RPCs.
 const (
 	QueueServiceName            = "pawl.api.v1.QueueService"

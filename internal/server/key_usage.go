@@ -20,16 +20,18 @@ func keyUsage(members []cluster.MemberStatus, view func() fsm.View) (keys []tran
 		return nil
 	}
 	secrets := map[string]int{}
-	for _, encrypted := range view().Sealed() {
-		secrets[builtin.SecretKeyID(encrypted)]++
-	}
 	var ids []string
 	for _, m := range members {
 		ids = append(ids, keyIDStrings(slices.Concat(m.KeyIDs, m.NeededKeyIDs))...)
 	}
-	for _, encrypted := range view().InternalSecrets() {
-		if id := builtin.SecretKeyID(encrypted); slices.Contains(ids, id) { // an operator cannot replace them after a key is lost
-			secrets[id]++
+	for v := range view().EachNamespace() {
+		for _, encrypted := range v.Sealed() {
+			secrets[builtin.SecretKeyID(encrypted)]++
+		}
+		for _, encrypted := range v.InternalSecrets() {
+			if id := builtin.SecretKeyID(encrypted); slices.Contains(ids, id) { // an operator cannot replace them after a key is lost
+				secrets[id]++
+			}
 		}
 	}
 	for _, id := range append(ids, slices.Sorted(maps.Keys(secrets))...) {

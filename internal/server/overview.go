@@ -67,7 +67,7 @@ func (o overview) Workers(ctx context.Context) (all []transport.Worker, unreache
 			continue
 		}
 		for _, w := range told[i] {
-			all = append(all, transport.Worker{Name: w.Name, Node: node, Queues: w.Queues, Polls: w.Polls, Free: w.Free, Rate: w.Rate, Silent: w.Silent,
+			all = append(all, transport.Worker{Namespace: w.Namespace, Name: w.Name, Node: node, Queues: w.Queues, Polls: w.Polls, Free: w.Free, Rate: w.Rate, Silent: w.Silent,
 				Blocked: w.Blocked, BlockedQueues: w.BlockedQueues, Overdue: w.Overdue, Functions: w.Functions, Shared: w.Shared})
 		}
 	}

@@ -103,21 +103,16 @@ const (
 
 // Node is one running node.
 type Node struct {
-	log    *slog.Logger
-	parts  *cluster.Parts
-	sched  *scheduler.Scheduler
-	pool   *builtin.Pool
-	work   *builtin.Workers
-	duties *builtin.Duties
-	waker  wakerService
-	broker *broker.Publisher
-	taken  *builtin.Subscriptions
-	told   *builtin.Notifier
-	calls  *http.Client // of steps
-	api    *transport.Server
-	ln     net.Listener
-	limits connectionLimits
-	tls    clientTLS
+	log        *slog.Logger
+	parts      *cluster.Parts
+	sched      *scheduler.Scheduler
+	pool       *builtin.Pool
+	work       *builtin.Workers
+	namespaces *namespaceSet
+	api        *transport.Server
+	ln         net.Listener
+	limits     connectionLimits
+	tls        clientTLS
 	// started ends what answers on ln until Run serves there.
 	started  func()
 	finder   *finder
@@ -270,21 +265,13 @@ func (n *Node) open(ctx context.Context, cfg Config, opts Options, waiting func(
 	checker := builtin.NewSchemaChecker(n.pool, views, opts.Log)
 	steps := []pipeline.Step{checker.Step(), loader.Step()}
 	proposals := pipeline.New(n.parts.Proposer, steps...)
-	n.broker = broker.NewPublisher(views, policy)
-	n.taken = builtin.NewSubscriptions(n.parts.Cluster, n.parts.Proposer, keys.Open, policy, opts.Log)
-	n.taken.TraceCaller = n.traceCaller
-	n.told = builtin.NewNotifier(n.parts.Reads, n.parts.Proposer, n.tell, opts.Log)
-	n.waker = n.newWakerService()
-	n.calls = web.Client(policy)
-	n.work = builtin.NewWorkers("$builtin@"+n.parts.Node.String(), n.sched, proposals, opts.Log, n.kinds(views, loader, checker)...)
-	n.duties = builtin.NewDuties(n.parts.Reads, func() (builtin.Events, error) { return n.parts.Journal.Now(), nil }, opts.Log,
-		checker.SchemaChecks(proposals), builtin.Planner(n.parts.Proposer), builtin.Corrector(n.parts.Proposer, n.parts.Reads), builtin.Judge(n.pool, n.parts.Proposer), n.taken.Duty(),
-		n.told.Duty(), builtin.KeyLookups(loader, n.parts.Proposer), n.auditSink(), n.spanExport(), n.waker.duty())
+	n.namespaces = &namespaceSet{node: n, keys: keys, policy: policy, loader: loader, checker: checker, proposals: proposals, byNumber: map[fsm.Namespace]*namespaceServices{}}
+	n.work = builtin.NewNamespaceWorkers("$builtin@"+n.parts.Node.String(), n.sched, proposals, opts.Log, n.namespaces.kinds)
 	n.uploader = n.newUploader(backupStore, cfg, opts)
 	n.api = n.newAPI(cfg, transport.Deps{
 		Proposer: n.parts.Proposer, ProposalSteps: steps,
 		Views: n.parts.Reads, Parking: n.sched, Cluster: (*members)(n.parts), Overview: newOverview(n.parts, n.sched),
-		Scripts: n.pool, Secrets: keys, Schemas: checker, Integrations: n.broker, Wakers: n.waker, Log: opts.Log, Version: opts.Version, Hosts: hosts,
+		Scripts: n.pool, Secrets: keys, Schemas: checker, Integrations: n.namespaces, Wakers: n.newWakerService(), Log: opts.Log, Version: opts.Version, Hosts: hosts,
 		Events:   func() (transport.Events, error) { return n.parts.Journal.Now(), nil },
 		Evaluate: n.pool.Answer, Upcoming: builtin.Upcoming, TimeZone: builtin.TimeZone, Now: n.parts.Clock.Present,
 		Figures: n.figures, Past: n.parts.Archive.Past, History: apiHistory{n.parts.Archive}, Backup: n.writeBackup,
@@ -334,46 +321,28 @@ func kept(folder string) error {
 	return nil
 }
 
-// kinds lists the work that the machine leases to the server itself.
-func (n *Node) kinds(views builtin.Views, loader *archive.Loader, checker *builtin.SchemaChecker) []builtin.Kind {
-	kinds := []builtin.Kind{
-		builtin.Scripts(n.pool, views, n.log),
-		builtin.HTTP(n.calls, views),
-		builtin.HTTPPoll(n.calls, n.pool, views),
-		builtin.Sinks(n.broker, views, n.log),
-		builtin.KafkaPublish(n.broker, views, n.log),
-		builtin.Models(n.calls, n.pool, views),
-		builtin.Tools(n.calls, views),
-		builtin.Recalls(loader, views, n.log),
-	}
-	for i, k := range kinds {
-		kinds[i] = checker.Enforced(k)
-	}
-	return kinds
-}
-
 // tell takes a notice to the sink of a listener. One that is too large for it goes without
 // its values: it would hold up all that follow.
-func (n *Node) tell(ctx context.Context, v fsm.View, sink string, x *fsm.Notice) (err error) {
+func (n *Node) tell(ctx context.Context, to *broker.Publisher, v fsm.View, sink string, x *fsm.Notice) (err error) {
 	defer fsm.CatchLost(&err)
 	v, err = v.With(x.Exec, n.parts.Archive.Past(ctx, v))
 	if err != nil {
 		return err
 	}
 	notice := conductor.Tell(v, x)
-	err = n.publish(ctx, sink, x, notice)
+	err = publishNotice(ctx, to, sink, x, notice)
 	if errors.Is(err, broker.ErrTooLarge) {
-		err = n.publish(ctx, sink, x, notice.Short())
+		err = publishNotice(ctx, to, sink, x, notice.Short())
 	}
 	return err
 }
 
-func (n *Node) publish(ctx context.Context, sink string, x *fsm.Notice, notice conductor.Notice) error {
+func publishNotice(ctx context.Context, to *broker.Publisher, sink string, x *fsm.Notice, notice conductor.Notice) error {
 	body, err := json.Marshal(notice)
 	if err != nil {
 		return err
 	}
-	return n.broker.Publish(ctx, sink, broker.Message{ID: x.ID.String(), Index: x.ID.Index, Made: int64(x.At), Key: x.Exec.String(), Body: body})
+	return to.Publish(ctx, sink, broker.Message{ID: x.ID.String(), Index: x.ID.Index, Made: int64(x.At), Key: x.Exec.String(), Body: body})
 }
 
 func (n *Node) clusterConfig(cfg Config, opts Options) cluster.Config {
@@ -459,13 +428,13 @@ func (n *Node) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	// The cluster starts first, because the scheduler and the API call it as soon as they run.
 	stopped := cluster.Start(inner, n.parts, cluster.Host{
-		Leader: terms{n.sched, n.duties}, Stamper: n.sched, SlotHost: n.sched, Deliver: n.sched.Deliver})
+		Leader: terms{n.sched, n.namespaces}, Stamper: n.sched, SlotHost: n.sched, Deliver: n.sched.Deliver})
 	running.Go(func() {
 		if err := n.sched.Run(inner); err != nil && !errors.Is(err, context.Canceled) {
 			failed <- fmt.Errorf("scheduler: %w", err)
 		}
 	})
-	running.Go(func() { n.duties.Run(inner); n.taken.Wait(); n.told.Wait(); n.waker.Close() })
+	running.Go(func() { n.namespaces.run(inner) })
 	running.Go(func() { n.reencryptor.Run(inner) })
 	defer n.keyReloader.start(inner)()
 	running.Go(func() { logProgress(inner, n.log, n.unready) })
@@ -514,8 +483,6 @@ func (n *Node) Run(ctx context.Context) error {
 	cancel()
 	<-stopped
 	running.Wait()
-	n.broker.Close()
-	n.calls.CloseIdleConnections()
 	return cause
 }
 
@@ -530,7 +497,7 @@ func (n *Node) isKilled() bool {
 
 // desk is what those who work on tasks read: State, and the secrets in it.
 type desk struct {
-	*cluster.Reads
+	reads
 	*builtin.Keys
 }
 
@@ -538,9 +505,14 @@ type desk struct {
 // that name one.
 func (d desk) ready() error {
 	v, _ := d.Stale()
-	for name, sealed := range v.Sealed() {
-		if err := d.Check(name, sealed); err != nil {
-			return err
+	for own := range v.EachNamespace() {
+		for name, sealed := range own.Sealed() {
+			switch err := d.Check(name, sealed); {
+			case err != nil && own.Namespace() != fsm.DefaultNamespace:
+				return fmt.Errorf("namespace %s: %w", own.NamespaceInfo().Name, err)
+			case err != nil:
+				return err
+			}
 		}
 	}
 	return nil

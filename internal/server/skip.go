@@ -22,8 +22,10 @@ func (n *Node) StreamWorkers() (names []string) {
 // timeouts continue to run. Leases that have ended are ignored.
 func (n *Node) PostponeShortLeases(ctx context.Context, leases []fsm.Extension, until fsm.Millis) error {
 	for items := range slices.Chunk(leases, fsm.MaxExtensions) {
-		if _, err := n.parts.Proposer.Propose(ctx, &fsm.Command{Body: &fsm.ExtendLeases{Items: items, SkipUntil: until}}); err != nil {
-			return fmt.Errorf("postpone short leases: %w", err)
+		for _, c := range fsm.ExtendCommands(items, until) {
+			if _, err := n.parts.Proposer.Propose(ctx, c); err != nil {
+				return fmt.Errorf("postpone short leases: %w", err)
+			}
 		}
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 	"github.com/pawlhq/pawl/cluster"
 	"github.com/pawlhq/pawl/cluster/peer"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 	"github.com/pawlhq/pawl/internal/syncx"
 	"github.com/pawlhq/pawl/transport"
 )
@@ -18,34 +19,40 @@ import (
 // wakerInterval is the time between two checks of the demand. It is short compared with a cold start.
 const wakerInterval = 100 * time.Millisecond
 
-// wakerService connects the waker to State, the scheduler and the API.
+// wakerService gives the API access to the waker of a call's namespace.
 type wakerService struct {
-	*waker.Waker
-	parts *cluster.Parts
+	namespaces *namespaceSet
+	parts      *cluster.Parts
 }
 
 func (n *Node) newWakerService() wakerService {
-	s := wakerService{waker.New(waker.Config{Invoke: n.broker.Invoke, Streams: n.buildStreams, Log: n.log}), n.parts}
+	s := wakerService{n.namespaces, n.parts}
 	n.parts.Net.Handle(peer.Wakers, s.servePeer)
 	return s
 }
 
+// Probe calls an endpoint once.
+func (s wakerService) Probe(ctx context.Context, build, sink string) error {
+	return s.namespaces.get(transport.NamespaceOf(ctx)).waker.Probe(ctx, build, sink)
+}
+
 // Reset ends the leader's backoff for a build.
 func (s wakerService) Reset(ctx context.Context, build string) error {
-	_, err := s.callLeader(ctx, []byte(build))
+	_, err := s.callLeader(ctx, build)
 	return err
 }
 
 // Statuses returns the leader's status by build.
 func (s wakerService) Statuses(ctx context.Context) (all map[string]transport.WakerStatus, err error) {
-	response, err := s.callLeader(ctx, nil)
+	response, err := s.callLeader(ctx, "")
 	if err == nil {
 		err = json.Unmarshal(response, &all)
 	}
 	return all, err
 }
 
-func (s wakerService) callLeader(ctx context.Context, reset []byte) ([]byte, error) {
+func (s wakerService) callLeader(ctx context.Context, build string) ([]byte, error) {
+	reset := []byte(types.Scope(transport.NamespaceOf(ctx), build))
 	ctx, cancel := context.WithTimeout(ctx, workersWithin)
 	defer cancel()
 	switch leader := s.parts.Members.Status().Leader; leader {
@@ -59,22 +66,27 @@ func (s wakerService) callLeader(ctx context.Context, reset []byte) ([]byte, err
 }
 
 func (s wakerService) servePeer(_ context.Context, _ fsm.NodeID, reset []byte) ([]byte, error) {
-	s.Waker.Reset(string(reset))
-	return json.Marshal(s.Waker.Statuses())
+	n, build := types.Unscope(string(reset))
+	w := s.namespaces.get(n).waker
+	w.Reset(build)
+	return json.Marshal(w.Statuses())
 }
 
-func (s wakerService) duty() builtin.Duty {
-	return builtin.Duty{Name: "waker", Asked: func(a *fsm.Applied) bool { return a.BuildsChanged }, Do: s.run}
+func wakerDuty(w *waker.Waker, views reads) builtin.Duty {
+	return builtin.Duty{
+		Name: "waker", Asked: func(a *fsm.Applied) bool { return a.BuildsChanged },
+		Do: func(ctx context.Context, v fsm.View) error { return runWaker(ctx, w, views, v) },
+	}
 }
 
-// run returns when no build has a waker, so other clusters do not poll.
-func (s wakerService) run(ctx context.Context, v fsm.View) error {
-	defer s.Update(ctx, nil)
+// runWaker returns when no build has a waker, so other clusters do not poll.
+func runWaker(ctx context.Context, w *waker.Waker, views reads, v fsm.View) error {
+	defer w.Update(ctx, nil)
 	index, builds := v.Index(), serverlessBuilds(v)
 	for len(builds) > 0 && ctx.Err() == nil {
-		s.Update(ctx, builds)
+		w.Update(ctx, builds)
 		syncx.Sleep(ctx, wakerInterval)
-		if v, _ = s.parts.Reads.Stale(); v.Index() > index {
+		if v, _ = views.Stale(); v.Index() > index {
 			index, builds = v.Index(), serverlessBuilds(v)
 		}
 	}
@@ -99,14 +111,14 @@ func serverlessBuilds(v fsm.View) (builds []waker.Build) {
 	return builds
 }
 
-func (n *Node) buildStreams(build string) (streams []waker.Stream) {
+func (n *Node) buildStreams(namespace fsm.Namespace, build string) (streams []waker.Stream) {
 	inBuild := func(q fsm.Queue) bool {
-		rest, ok := strings.CutPrefix(string(q), build)
+		rest, ok := strings.CutPrefix(string(q), types.Scope(namespace, build))
 		return ok && strings.IndexAny(rest, ":@") == 0
 	}
 	for _, w := range n.sched.Capacity(inBuild) {
 		s := waker.Stream{Worker: w.Name, Free: w.Free}
-		for _, q := range w.Queues {
+		for _, q := range types.UnscopeAll(namespace, w.Queues) {
 			s.Queues = append(s.Queues, string(q))
 		}
 		streams = append(streams, s)

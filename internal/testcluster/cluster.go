@@ -251,7 +251,7 @@ func (c *Cluster) Execution(id string) (fsm.ExecutionInfo, bool) {
 	if err != nil {
 		return fsm.ExecutionInfo{}, false
 	}
-	return c.View().Execution(parsed)
+	return c.View().In(parsed.Namespace()).Execution(parsed)
 }
 
 // Addresses returns the client addresses of all nodes.

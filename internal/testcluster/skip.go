@@ -108,7 +108,7 @@ func (s Skipper) Finish(ctx context.Context, execution string) (fsm.Status, erro
 	var why fsm.Explanation
 	var failure error
 	done := func(v fsm.View) bool {
-		why, failure = s.explain(ctx, v, id)
+		why, failure = s.explain(ctx, v.In(id.Namespace()), id)
 		return failure != nil || why.Status.Terminal()
 	}
 	var start fsm.Millis
@@ -206,6 +206,13 @@ func (s Skipper) busy(v fsm.View) (list []string) {
 	if s.Force {
 		return list
 	}
+	for own := range v.EachNamespace() {
+		list = append(list, s.busyQueues(own)...)
+	}
+	return list
+}
+
+func (s Skipper) busyQueues(v fsm.View) (list []string) {
 	abandoned := s.abandoned(v)
 	for q := range v.Queues() {
 		switch {
@@ -238,9 +245,10 @@ func (s Skipper) abandoned(v fsm.View) map[fsm.Queue]int {
 // hasTimer reports whether an open execution waits for a time. Schedules and archiving also have timers,
 // but they are no reason to skip time. start is the time at which the skip began.
 func (s Skipper) hasTimer(v fsm.View, start fsm.Millis) bool {
-	if v.NextDue() == 0 {
-		return false
-	}
+	return v.NextDue() != 0 && slices.ContainsFunc(slices.Collect(v.EachNamespace()), func(own fsm.View) bool { return waitsForTime(own, start) })
+}
+
+func waitsForTime(v fsm.View, start fsm.Millis) bool {
 	retryStalls := v.Time() < start+stallHorizon
 	waits := func(r fsm.Reason) bool { return r.Until != 0 && (retryStalls || r.Kind != fsm.WhyStalled) }
 	for q := range v.Queues() {

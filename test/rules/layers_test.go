@@ -18,6 +18,7 @@ var machineBase = []string{"fsm/access", "fsm/def", "fsm/expr", "fsm/internal/ef
 // machineLayers lists the other packages of fsm, lowest first. Each may import only those before it.
 var machineLayers = []string{
 	"fsm/command",
+	"fsm/internal/dedup",
 	"fsm/internal/state",
 	"fsm/internal/admin",
 	"fsm/internal/stream",

@@ -149,7 +149,7 @@ func (a *API) putApplication(c *call, put *fsm.PutAccount) (any, error) {
 	if _, err := a.change(c, put); err != nil {
 		return nil, err
 	}
-	if stored, ok := a.deps.Gate.LocalRules().Account(put.Account.Name); ok {
+	if stored, ok := a.deps.Gate.LocalRules(c.ctx).Account(put.Account.Name); ok {
 		return applicationOf(stored), nil
 	}
 	return applicationOf(put.Account), nil

@@ -83,7 +83,7 @@ type Gate interface {
 	// Rules returns access rules that include every change that was acknowledged before the call.
 	Rules(ctx context.Context) (*access.Rules, error)
 	// LocalRules returns the node's access rules, which include every change that this node has acknowledged.
-	LocalRules() *access.Rules
+	LocalRules(ctx context.Context) *access.Rules
 	// Allows reports whether the caller has a permission in the current mode. An empty name means any name.
 	Allows(ctx context.Context, p access.Permission, name string) bool
 	// Require refuses a caller for which Allows is false, and records the refusal.
@@ -123,10 +123,12 @@ type Deps struct {
 	Upcoming func(v fsm.View, s *def.Schedule, after fsm.Millis, n int) ([]fsm.Occurrence, error)
 	Node     func() string // name of the node, for errors
 	// ServedQueues returns the queues that have a worker on any node. It may be nil.
-	ServedQueues func(ctx context.Context) map[fsm.Queue]bool
+	ServedQueues func(ctx context.Context, n fsm.Namespace) map[fsm.Queue]bool
+	// Namespace returns the namespace of a call. It may be nil if there is only the default one.
+	Namespace func(ctx context.Context) fsm.Namespace
 	// PeerPolls returns the result of API.Polls on the other nodes, and the client addresses of the nodes that
 	// did not answer. It may be nil.
-	PeerPolls func(ctx context.Context) (found []PollData, unanswered []string)
+	PeerPolls func(ctx context.Context) (found []NodePoll, unanswered []string)
 	ClusterID func() string
 	Version   string // of the program
 	Log       *slog.Logger

@@ -58,7 +58,7 @@ func grantRoutes() []route {
 // storedBinding returns the binding with the subject and role of b.
 func storedBinding(rs *access.Rules, b access.Binding) (access.Binding, bool) {
 	i := slices.IndexFunc(rs.Bindings, func(x access.Binding) bool {
-		return x.Namespace == b.Namespace && x.Subject == b.Subject && x.Role == b.Role
+		return x.Subject == b.Subject && x.Role == b.Role
 	})
 	if i < 0 {
 		return access.Binding{}, false
@@ -187,7 +187,7 @@ func (a *API) removeGrant(c *call, r AuthorizationRequest) (any, error) {
 		}
 	}
 	role, _ := access.BuiltInRole(b.Role)
-	if a.deps.Gate.LocalRules().AllowsName(&access.Caller{Subject: b.Subject}, role.Permissions[0], b.Patterns[0]) {
+	if rs := a.deps.Gate.LocalRules(c.ctx); rs.AllowsName(&access.Caller{Subject: b.Subject.Absolute(rs.Namespace.Name)}, role.Permissions[0], b.Patterns[0]) {
 		c.warn([]string{"another role or pattern of " + string(b.Subject) + " still allows the target"})
 	}
 	return Confirmation{"The grant was removed"}, nil

@@ -1,6 +1,9 @@
 package conductor
 
 import (
+	"context"
+	"slices"
+
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/meter"
 )
@@ -15,11 +18,27 @@ func metricRoutes() []route {
 
 // metrics tells of the state that this node has, and of what its parts count.
 func (a *API) metrics(c *call) (any, error) {
-	v := a.deps.Local()
-	past := a.deps.Views.Past(c.ctx, v)
-	all := append(a.queueMetrics(c.ctx, v), meter.Late.Is(float64(a.late.Load())))
-	all = append(all, policyMetrics(v)...)
-	all = append(all, stallMetrics(v)...)
+	all := []meter.Sample{meter.Late.Is(float64(a.late.Load()))}
+	for v := range a.deps.Local().EachNamespace() {
+		all = append(all, meter.InNamespace(v.NamespaceInfo().Name, a.namespaceMetrics(c.ctx, v))...)
+	}
+	if a.deps.Figures != nil {
+		all = append(all, a.deps.Figures()...)
+	}
+	text, err := meter.Text(all)
+	if err != nil { // the others are as good as ever
+		a.deps.Log.Error("failed to collect some metrics", "err", err)
+	}
+	return figures(text), nil
+}
+
+func (a *API) namespaceMetrics(ctx context.Context, v fsm.View) []meter.Sample {
+	past := a.deps.Views.Past(ctx, v)
+	all := slices.Concat(a.queueMetrics(ctx, v), policyMetrics(v), stallMetrics(v))
+	all = append(all, meter.OpenExecutions.Is(float64(v.OpenExecutions())))
+	if quota := v.NamespaceInfo().MaxOpen; quota != 0 {
+		all = append(all, meter.OpenQuota.Is(float64(quota)))
+	}
 	for s := fsm.Running; s.String() != ""; s++ {
 		n := v.Count(s, "")
 		if past != nil && s.Terminal() {
@@ -31,14 +50,7 @@ func (a *API) metrics(c *call) (any, error) {
 		}
 		all = append(all, meter.Workflows.Is(float64(n), s.String()))
 	}
-	if a.deps.Figures != nil {
-		all = append(all, a.deps.Figures()...)
-	}
-	text, err := meter.Text(all)
-	if err != nil { // the others are as good as ever
-		a.deps.Log.Error("failed to collect some metrics", "err", err)
-	}
-	return figures(text), nil
+	return all
 }
 
 func policyMetrics(v fsm.View) (out []meter.Sample) {

@@ -18,7 +18,7 @@ func (a *API) queueMetrics(ctx context.Context, v fsm.View) []meter.Sample {
 	queues := slices.DeleteFunc(v.QueueLoads(), func(q fsm.QueueLoad) bool { return q.Queue == "" || q.Queue[0] == '$' })
 	var served map[fsm.Queue]bool // The lookup calls the other nodes, so it runs only if the result matters.
 	if a.deps.ServedQueues != nil && (len(queues) > maxQueueSeries || slices.ContainsFunc(queues, func(q fsm.QueueLoad) bool { return q.Abandoned })) {
-		served = a.deps.ServedQueues(ctx)
+		served = a.deps.ServedQueues(ctx, v.Namespace())
 	}
 	queues = slices.DeleteFunc(queues, func(q fsm.QueueLoad) bool { return q.Abandoned && !served[q.Queue] })
 	if len(queues) > maxQueueSeries {

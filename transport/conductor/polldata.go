@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // PollData says when a worker last asked for tasks of a queue.
@@ -20,6 +21,12 @@ type PollData struct {
 	Domain       string `json:"domain,omitempty"`
 	WorkerID     string `json:"workerId"`
 	LastPollTime int64  `json:"lastPollTime"`
+}
+
+// NodePoll is a PollData as one node reports it to another.
+type NodePoll struct {
+	PollData
+	Namespace fsm.Namespace `json:"namespace,omitempty"`
 }
 
 func pollDataRoutes() []route {
@@ -37,9 +44,15 @@ const askTime = time.Second
 
 // pollData joins what the nodes remember. Polls are no changes, so none is in the state.
 func (a *API) pollData(c *call) (any, error) {
-	all := a.Polls()
+	polls := a.Polls()
 	if !c.flag("local") && a.deps.PeerPolls != nil {
-		all = append(all, a.polledElsewhere(c.ctx)...)
+		polls = append(polls, a.polledElsewhere(c.ctx)...)
+	}
+	var all []PollData
+	for _, p := range polls {
+		if p.Namespace == a.namespaceOf(c) {
+			all = append(all, p.PollData)
+		}
 	}
 	if name := c.texts["taskType"]; name != "" {
 		all = slices.DeleteFunc(all, func(d PollData) bool { return d.QueueName != name })
@@ -53,12 +66,19 @@ func (a *API) pollData(c *call) (any, error) {
 	})), nil
 }
 
-// Polls returns the recent polls of this node.
-func (a *API) Polls() []PollData { return a.polled.list() }
+func (a *API) namespaceOf(c *call) fsm.Namespace {
+	if a.deps.Namespace == nil {
+		return fsm.DefaultNamespace
+	}
+	return a.deps.Namespace(c.ctx)
+}
+
+// Polls returns the recent polls of this node in all namespaces.
+func (a *API) Polls() []NodePoll { return a.polled.list() }
 
 // polledElsewhere asks the other nodes concurrently. A node of an older release answers only on its client
 // port. It has neither TLS nor tokens, so that request carries no credential.
-func (a *API) polledElsewhere(ctx context.Context) []PollData {
+func (a *API) polledElsewhere(ctx context.Context) []NodePoll {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	var mu sync.Mutex
@@ -80,7 +100,7 @@ func (a *API) polledElsewhere(ctx context.Context) []PollData {
 	return all
 }
 
-func askPolled(ctx context.Context, address, cluster string) (found []PollData, err error) {
+func askPolled(ctx context.Context, address, cluster string) (found []NodePoll, err error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/api/tasks/queue/polldata/all?local=true", nil)
 	if err != nil {
 		return nil, err
@@ -108,7 +128,7 @@ type polled struct {
 }
 
 type poller struct {
-	queue  fsm.Queue
+	queue  fsm.Queue // scoped
 	worker string
 }
 
@@ -134,16 +154,17 @@ func (p *polled) note(queue fsm.Queue, worker string, now time.Time) {
 }
 
 // list gives what this node remembers.
-func (p *polled) list() []PollData {
+func (p *polled) list() []NodePoll {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	var all []PollData
+	var all []NodePoll
 	for key, at := range p.by {
-		domain, name, ok := strings.Cut(string(key.queue), ":")
+		namespace, queue := types.Unscope(string(key.queue))
+		domain, name, ok := strings.Cut(queue, ":")
 		if !ok {
-			domain, name = "", string(key.queue)
+			domain, name = "", queue
 		}
-		all = append(all, PollData{QueueName: name, Domain: domain, WorkerID: key.worker, LastPollTime: at.UnixMilli()})
+		all = append(all, NodePoll{PollData{QueueName: name, Domain: domain, WorkerID: key.worker, LastPollTime: at.UnixMilli()}, namespace})
 	}
 	return all
 }

@@ -12,7 +12,10 @@ import (
 
 // MetadataPath is the URL path of the OAuth protected resource metadata (RFC 9728). An MCP client reads it to find the
 // identity provider that issues its token.
-const MetadataPath = "/.well-known/oauth-protected-resource" + Path
+const MetadataPath = MetadataRoot + Path
+
+// MetadataRoot starts the path of the metadata of every resource.
+const MetadataRoot = "/.well-known/oauth-protected-resource"
 
 // Metadata describes the endpoint as an OAuth protected resource.
 type Metadata struct {
@@ -22,20 +25,22 @@ type Metadata struct {
 	Issuers []string `json:"authorization_servers"`
 	Scopes  []string `json:"scopes_supported,omitempty"`
 	Methods []string `json:"bearer_methods_supported"`
+
+	url string // of this document
 }
 
 // MetadataFor returns the metadata for the URL of a request. If no provider has that audience, it uses the public URL,
-// because a proxy may have replaced the host.
-func MetadataFor(r *http.Request, rs *access.Rules, publicURL string) Metadata {
-	m := metadataAt(requestOrigin(r), rs)
+// because a proxy may have replaced the host. prefix selects a namespace, or is empty.
+func MetadataFor(r *http.Request, rs *access.Rules, publicURL, prefix string) Metadata {
+	m := metadataAt(requestOrigin(r), prefix, rs)
 	if len(m.Issuers) == 0 && publicURL != "" {
-		return metadataAt(strings.TrimRight(publicURL, "/"), rs)
+		return metadataAt(strings.TrimRight(publicURL, "/"), prefix, rs)
 	}
 	return m
 }
 
-func metadataAt(base string, rs *access.Rules) Metadata {
-	m := Metadata{Resource: base + Path, Methods: []string{"header"}}
+func metadataAt(base, prefix string, rs *access.Rules) Metadata {
+	m := Metadata{Resource: base + prefix + Path, url: base + MetadataRoot + prefix + Path, Methods: []string{"header"}}
 	for i := range rs.Providers {
 		if p := &rs.Providers[i]; slices.Contains(p.Audiences, m.Resource) {
 			if len(m.Issuers) == 0 { // Clients use the first provider, which could refuse the scopes of another.
@@ -63,7 +68,7 @@ func (m Metadata) ChallengeParameters() string {
 	if len(m.Issuers) == 0 {
 		return ""
 	}
-	parameters := ", resource_metadata=" + strconv.Quote(strings.TrimSuffix(m.Resource, Path)+MetadataPath)
+	parameters := ", resource_metadata=" + strconv.Quote(m.url)
 	if len(m.Scopes) > 0 {
 		parameters += ", scope=" + strconv.Quote(strings.Join(m.Scopes, " "))
 	}

@@ -18,10 +18,11 @@ func PutAccount(s *state.State, c *command.PutAccount) (command.Result, *command
 		return command.Result{}, rej
 	}
 	a := c.Account
+	a.Name, _ = storedAccount(s, a.Name) // A valid name has no prefix.
 	old, known := s.Accounts.Get(a.Name)
 	switch {
 	case known && c.CreateOnly:
-		return command.Result{}, command.Reject(command.AlreadyExists, "account ", command.Quote(a.Name), " already exists")
+		return command.Result{}, command.Reject(command.AlreadyExists, "account ", command.Quote(c.Account.Name), " already exists")
 	case !known && c.UpdateOnly:
 		return command.Result{}, noAccount(a.Name)
 	case !known && s.Accounts.Len() >= MaxAccounts:
@@ -35,7 +36,7 @@ func PutAccount(s *state.State, c *command.PutAccount) (command.Result, *command
 	a.Created, a.CreatedBy, a.Updated, a.UpdatedBy = old.Created, old.CreatedBy, int64(s.Now), actor(s)
 	s.Accounts.Put(a.Name, a)
 	for _, role := range c.Roles {
-		if rej := bind(s, access.Binding{Subject: access.AccountSubject(a.Name), Role: role, Patterns: c.Patterns}); rej != nil {
+		if rej := bind(s, access.Binding{Namespace: s.Namespace, Subject: access.AccountSubject(a.Name), Role: role, Patterns: c.Patterns}); rej != nil {
 			return command.Result{}, rej
 		}
 	}
@@ -44,10 +45,11 @@ func PutAccount(s *state.State, c *command.PutAccount) (command.Result, *command
 
 // DeleteAccount deletes an account with its tokens and bindings.
 func DeleteAccount(s *state.State, c *command.DeleteAccount) (command.Result, *command.Rejection) {
-	if !s.Accounts.Drop(c.Name) {
+	name, ok := storedAccount(s, c.Name)
+	if !ok || !s.Accounts.Drop(name) {
 		return command.Result{}, noAccount(c.Name)
 	}
-	dropSubjects(s, func(x access.Subject) bool { return x == access.AccountSubject(c.Name) })
+	dropSubjects(s, func(x access.Subject) bool { return x == access.AccountSubject(name) })
 	return rulesChanged(s)
 }
 

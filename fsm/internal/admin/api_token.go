@@ -22,6 +22,9 @@ const (
 // IssueToken stores a new API token or login, and deletes expired ones.
 func IssueToken(s *state.State, c *command.IssueToken) (command.Result, *command.Rejection) {
 	t := c.Token
+	if t.Subject = t.Subject.Absolute(namespaceName(s)); !manages(s, t.Subject) {
+		return command.Result{}, command.BadField("subject", "must be an account of the namespace ", command.Quote(namespaceName(s)))
+	}
 	if rej := command.FirstRejection(needsKey(s), CheckSubjectExists(s, t.Subject)); rej != nil {
 		return command.Result{}, rej
 	}
@@ -79,8 +82,9 @@ func reserveToken(s *state.State, t *access.Token) *command.Rejection {
 
 // RevokeTokens deletes the API tokens and logins that the command selects.
 func RevokeTokens(s *state.State, c *command.RevokeTokens) (command.Result, *command.Rejection) {
+	subject := c.Subject.Absolute(namespaceName(s))
 	dropped := dropWhere(s, s.APITokens.Rows, func(t *access.Token) bool {
-		return c.All || c.Logins && t.IsLogin() || t.ID == c.ID || t.Subject == c.Subject
+		return (c.All || c.Logins && t.IsLogin() || t.ID == c.ID || t.Subject == subject) && manages(s, t.Subject)
 	})
 	switch {
 	case dropped > 0:
@@ -97,7 +101,7 @@ func RevokeTokens(s *state.State, c *command.RevokeTokens) (command.Result, *com
 func SetTokenStatus(s *state.State, c *command.SetTokenStatus) (command.Result, *command.Rejection) {
 	t, ok := s.APITokens.Get(c.ID)
 	switch {
-	case !ok:
+	case !ok || !manages(s, t.Subject):
 		return command.Result{}, noToken(c.ID)
 	case t.Disabled == c.Disabled:
 		return command.Result{Repeated: true}, nil

@@ -120,7 +120,7 @@ func RecordDenials(s *state.State, c *command.RecordDenials) (command.Result, *c
 	}
 	for _, d := range c.Denials {
 		appendAudit(s, access.Record{
-			Chain: access.ChainDenied, Subject: access.Subject(command.Truncate(string(d.Subject))), Token: d.Token, Source: command.Truncate(d.Source),
+			Chain: access.ChainDenied, Namespace: d.Namespace, Subject: access.Subject(command.Truncate(string(d.Subject))), Token: d.Token, Source: command.Truncate(d.Source),
 			Operation: command.Truncate(d.Operation), Action: "call.deny", Outcome: command.Truncate(d.Reason), Count: d.Count,
 		})
 	}

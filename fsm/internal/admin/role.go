@@ -70,7 +70,10 @@ func PutBinding(s *state.State, c *command.PutBinding) (command.Result, *command
 	if rej := needsKey(s); rej != nil {
 		return command.Result{}, rej
 	}
-	b := c.Binding
+	b, rej := storedBinding(s, c.Binding)
+	if rej != nil {
+		return command.Result{}, rej
+	}
 	old, known := s.Bindings.Get(state.KeyOfBinding(&b))
 	switch {
 	case !known || !c.Add:
@@ -112,7 +115,11 @@ func bind(s *state.State, b access.Binding) *command.Rejection {
 
 // DeleteBinding removes the given patterns from a binding. It deletes the binding if none are given or none remain.
 func DeleteBinding(s *state.State, c *command.DeleteBinding) (command.Result, *command.Rejection) {
-	key, removed := state.KeyOfBinding(&c.Binding), c.Binding.Patterns
+	stored, rej := storedBinding(s, c.Binding)
+	if rej != nil {
+		return command.Result{}, rej
+	}
+	key, removed := state.KeyOfBinding(&stored), c.Binding.Patterns
 	b, ok := s.Bindings.Get(key)
 	switch {
 	case !ok:

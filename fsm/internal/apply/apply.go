@@ -15,6 +15,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/internal/state"
 	"github.com/pawlhq/pawl/fsm/internal/trigger"
 	"github.com/pawlhq/pawl/fsm/internal/verify"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // Entry applies the log entry at index to s, and returns its results, events and leases. It never fails: a command that
@@ -44,12 +45,9 @@ func Begin(s *state.State, index uint64, e *command.Entry) {
 	s.Scratch.Left, s.Scratch.Produced, s.Scratch.ExtraRows = state.MaxEntrySteps, 0, 0
 	s.Scratch.PlanRows = 0
 	s.Scratch.Answers.At, s.Scratch.Answers.Index = s.Now, index
-	s.Begin()
-	for _, q := range e.Seen {
-		dispatch.MarkQueueSeen(s, q)
-	}
-	for _, p := range e.Polls {
-		dispatch.RecordPoll(s, p)
+	for range s.EnterEach {
+		s.Begin()
+		recordPolls(s, e)
 	}
 	var term *command.BeginTerm
 	if len(e.Commands) > 0 && e.Commands[0].Malformed == nil {
@@ -64,17 +62,36 @@ func Begin(s *state.State, index uint64, e *command.Entry) {
 	s.Scratch.Answers.Counter, s.Scratch.Answers.Ordinal = o.Counter, o.Ordinal
 	expireRequests(s, len(e.Commands))
 	expireUploads(s)
-	admin.ExpireOldSecrets(s)
-	deploy.ScheduleBuildCollection(s)
-	deploy.CollectPrograms(s)
-	dispatch.CheckSuccessors(s)
-	trigger.ExpireMessages(s, len(e.Commands))
+	for range s.EnterEach {
+		admin.ExpireOldSecrets(s)
+		deploy.ScheduleBuildCollection(s)
+		deploy.CollectPrograms(s)
+		dispatch.CheckSuccessors(s)
+		trigger.ExpireMessages(s, len(e.Commands))
+	}
+}
+
+// recordPolls records which queues of the current namespace have workers.
+func recordPolls(s *state.State, e *command.Entry) {
+	for _, scoped := range e.Seen {
+		if n, q := unscope(s, scoped); n == s.Namespace {
+			dispatch.MarkQueueSeen(s, q)
+		}
+	}
+	for _, p := range e.Polls {
+		var n types.Namespace
+		if n, p.Queue = unscope(s, p.Queue); n == s.Namespace {
+			dispatch.RecordPoll(s, p)
+		}
+	}
 }
 
 // Run is the second phase of Entry. In this order, it fires the due timers, applies the commands, runs the agenda,
 // archives finished executions, and leases ready tasks to the entry's free worker slots.
 func Run(s *state.State, e *command.Entry) {
-	fireDue(s)
+	for range s.EnterEach {
+		fireDue(s)
+	}
 	for _, c := range e.Commands {
 		budget := min(state.MaxSteps, s.Scratch.Left)
 		s.Scratch.Steps = budget
@@ -84,22 +101,33 @@ func Run(s *state.State, e *command.Entry) {
 		s.Scratch.Holders = nil
 		s.Scratch.Left = max(0, s.Scratch.Left-(budget-s.Scratch.Steps))
 	}
+	s.Enter(types.DefaultNamespace)
 	s.Out.Spent = state.MaxEntrySteps - s.Scratch.Left
 	before := s.Scratch.Work
-	RunAgenda(s)
-	s.Out.Worked = int(min(e.Work, command.MaxWork)) - s.Scratch.Work
-	archive.EvictDue(s, s.Out.Spent+before-s.Scratch.Work)
-	dispatch.LeaseTasks(s, e.Offers)
-	for _, i := range s.Scratch.Soon { // a probe can make waiting tasks fail
-		s.Push(i)
+	for range s.EnterEach {
+		RunAgenda(s)
 	}
-	s.Scratch.Soon = s.Scratch.Soon[:0]
-	dispatch.SettleLimits(s)
+	s.Out.Worked = int(min(e.Work, command.MaxWork)) - s.Scratch.Work
+	spent := s.Out.Spent + before - s.Scratch.Work
+	for range s.EnterEach {
+		archive.EvictDue(s, spent)
+		leaseTasks(s, e.Offers)
+		for _, i := range s.Scratch.Soon { // a probe can make waiting tasks fail
+			s.Push(i)
+		}
+		s.Scratch.Soon = s.Scratch.Soon[:0]
+		dispatch.SettleLimits(s)
+	}
+	returnOrphanedOffers(s, e.Offers)
 }
 
 // RunCommand checks the permissions of one command, detects a repeated request, and applies the effect with DoCommand.
 // If the command is rejected or panics, RunCommand rolls back its changes and returns a rejection. Begin must have run.
+// State stays in the namespace of the command.
 func RunCommand(s *state.State, c *command.Command) command.Result {
+	if rej := enterNamespaceOf(s, c); rej != nil {
+		return command.Result{Index: s.Index, Rejection: rej}
+	}
 	var res command.Result
 	s.Scratch.Proof, s.Scratch.Outside, s.Scratch.Caller = c.Proof, c.Outside, c.Caller
 	s.Scratch.Principal, s.Scratch.Intervened, s.Scratch.QueuePatterns = "", false, c.Stamp.Queues
@@ -125,9 +153,14 @@ func RunCommand(s *state.State, c *command.Command) command.Result {
 			return rej
 		}
 		events := len(s.Out.Events)
+		quota, open := quotaOf(s, c.Body)
 		if res, rej = flow.DoTraced(s, CanonicalBody(s, c.Body), c.Reason); rej != nil {
 			return rej
 		}
+		if rej = checkQuota(s, quota, open, res.Exec); rej != nil {
+			return rej
+		}
+		hideForeignItems(s, res.Items)
 		admin.AuditCommand(s, c, res, s.Out.Events[events:])
 		remember(s, c, res)
 		return nil
@@ -149,46 +182,51 @@ func RunCommand(s *state.State, c *command.Command) command.Result {
 // the changed queues and the time at which the next entry is needed.
 func Finish(s *state.State) *state.Applied {
 	out := s.Out
+	s.Enter(types.DefaultNamespace)
 	out.Produced = s.Scratch.Produced
-	reportQueues(s, out)
-	trigger.RecordNotices(s)
-	verify.NoteTouched(s)
-	dropOpen(s)
-	build.UnindexDeletedQueues(s)
 	keepAnswers(s)
-	s.Settle()
+	for range s.EnterEach {
+		reportQueues(s, out)
+		trigger.RecordNotices(s)
+		verify.NoteTouched(s)
+		dropOpen(s)
+		build.UnindexDeletedQueues(s)
+		s.Settle()
+		s.TouchedQueues, s.TouchedLimits = s.TouchedQueues[:0], s.TouchedLimits[:0]
+	}
+	if out.AccessChanged {
+		s.SyncNamespaces(configureNamespace)
+	}
 	archive.AttachViews(s, out.Left)
 	if out.NextDue = NextDue(s); out.NextDue != 0 {
-		out.DueHints = dispatch.DueHints(s)
+		out.DueHints = DueHints(s)
 	}
-	out.More = s.Agenda.Len() > 0 || out.NextDue != 0 && out.NextDue <= s.Now
+	out.More = HasAgenda(s) || out.NextDue != 0 && out.NextDue <= s.Now
 	s.Out = nil
 	s.KeyLookups.Clear()
 	out.Events, s.Scratch.Events = handOut(out.Events)
 	out.Ends, s.Scratch.Ends = handOut(out.Ends)
 	out.Spans, s.Scratch.Spans = handOut(out.Spans)
-	s.Scratch.Queues = s.Scratch.Queues[:0]
-	s.Scratch.Limits = s.Scratch.Limits[:0]
 	return out
 }
 
 // reportQueues adds the ready counts of the changed queues, and the free permits of the changed task types, to out.
 func reportQueues(s *state.State, out *state.Applied) {
-	slices.Sort(s.Scratch.Limits)
-	s.Scratch.Limits = slices.Compact(s.Scratch.Limits)
-	for _, name := range s.Scratch.Limits {
+	slices.Sort(s.TouchedLimits)
+	s.TouchedLimits = slices.Compact(s.TouchedLimits)
+	for _, name := range s.TouchedLimits {
 		if name.Kind() != state.LimitOfType {
 			break
 		}
 		if l, ok := s.Limits.Get(name); ok {
-			s.Scratch.Queues = append(s.Scratch.Queues, l.Lanes...)
+			s.TouchedQueues = append(s.TouchedQueues, l.Lanes...)
 		}
-		out.Permits = append(out.Permits, dispatch.TypePermits(s, string(name)))
+		out.Permits = append(out.Permits, ScopedPermits(s, string(name)))
 	}
-	slices.Sort(s.Scratch.Queues)
-	for _, id := range slices.Compact(s.Scratch.Queues) {
+	slices.Sort(s.TouchedQueues)
+	for _, id := range slices.Compact(s.TouchedQueues) {
 		if q, ok := s.Queues.Get(id); ok {
-			out.Ready = append(out.Ready, dispatch.ReadyReport(s, q))
+			out.Ready = append(out.Ready, ScopedReady(s, q))
 		}
 	}
 }

@@ -254,6 +254,12 @@ func DoCommand(s *state.State, b command.Body) (command.Result, *command.Rejecti
 		return build.SetWaker(s, c)
 	case *command.StartReplay:
 		return build.StartReplay(s, c)
+	case *command.CreateNamespace:
+		return admin.CreateNamespace(s, c)
+	case *command.UpdateNamespace:
+		return admin.UpdateNamespace(s, c)
+	case *command.DeleteNamespace:
+		return admin.DeleteNamespace(s, c)
 	}
 	panic(NoEffect)
 }

@@ -6,7 +6,6 @@ import (
 	"github.com/pawlhq/pawl/fsm/expr"
 	"github.com/pawlhq/pawl/fsm/internal/archive"
 	"github.com/pawlhq/pawl/fsm/internal/state"
-	"github.com/pawlhq/pawl/fsm/store"
 )
 
 // NewState returns an empty State of the newest version. Packages outside the state machine use fsm.NewMachine.
@@ -25,10 +24,22 @@ func BlankState(incarnation uint8) *state.State {
 
 // EmptyState returns a State that does not pack its records. The zero View uses it directly.
 func EmptyState(incarnation uint8, version command.Version) *state.State {
-	s := &state.State{Log: &store.Log{}, Callbacks: &callbacks, QueueIDs: map[command.Queue]state.QueueID{}, PlanIDs: map[store.Digest]state.PlanID{}, PublishedIDs: map[store.Digest]uint64{}}
-	s.Tables, s.CallPlans = state.NewTables(s.Log), map[state.CallPlanKey]*def.Plan{}
-	s.Tasks.Settled, s.Executions.Settled = func(t *state.Task) { noteOpen(s, t) }, s.NoteEnd
+	s := state.NewState()
+	s.Callbacks, s.CallPlans = &callbacks, map[state.CallPlanKey]*def.Plan{}
+	watchSettled(s)
 	s.Incarnation, s.Version = incarnation, version
 	s.KeyLookups = &expr.MemberCache{}
 	return s
+}
+
+// configureNamespace prepares the tables of a new namespace.
+func configureNamespace(s *state.State) {
+	watchSettled(s)
+	archive.ConfigurePacking(s, archive.DefaultPacking)
+}
+
+// watchSettled sets the callbacks for the changed records of the current namespace. Finish settles each namespace while
+// it is the current one.
+func watchSettled(s *state.State) {
+	s.Tasks.Settled, s.Executions.Settled = func(t *state.Task) { noteOpen(s, t) }, s.NoteEnd
 }

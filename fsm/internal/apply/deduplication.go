@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/pawlhq/pawl/fsm/command"
+	"github.com/pawlhq/pawl/fsm/internal/dedup"
 	"github.com/pawlhq/pawl/fsm/internal/repair"
 	"github.com/pawlhq/pawl/fsm/internal/state"
 	"github.com/pawlhq/pawl/fsm/store"
@@ -18,7 +19,7 @@ func repeated(s *state.State, c *command.Command) (command.Result, *command.Reje
 	if c.RequestID.IsZero() {
 		return command.Result{}, nil, false
 	}
-	a, ok := AnswerTo(s, c.RequestID)
+	a, ok := AnswerTo(s, RequestIDOf(c))
 	if !ok {
 		return command.Result{}, nil, false
 	}
@@ -32,8 +33,8 @@ func repeated(s *state.State, c *command.Command) (command.Result, *command.Reje
 }
 
 // AnswerTo returns the stored result of the request with an id, and reports whether there is one.
-func AnswerTo(s *state.State, id command.RequestID) (state.Answer, bool) {
-	if low, ok := s.RequestIDs.ByHash[state.HashRequestID(id)]; ok {
+func AnswerTo(s *state.State, id command.RequestID) (dedup.Answer, bool) {
+	if low, ok := s.RequestIDs.ByHash[dedup.HashRequestID(id)]; ok {
 		if a, ok := answerAt(s, low, id); ok {
 			return a, true
 		}
@@ -45,7 +46,7 @@ func AnswerTo(s *state.State, id command.RequestID) (state.Answer, bool) {
 }
 
 // answerAt gives the answer whose number has a low half, if that is to a request.
-func answerAt(s *state.State, low uint32, id command.RequestID) (state.Answer, bool) {
+func answerAt(s *state.State, low uint32, id command.RequestID) (dedup.Answer, bool) {
 	behind := int(uint32(s.NextRequest) - low)
 	if behind < s.Scratch.Answers.Len() {
 		return s.Scratch.Answers.Find(behind, id)
@@ -54,30 +55,31 @@ func answerAt(s *state.State, low uint32, id command.RequestID) (state.Answer, b
 	for last, list := range s.Answers.From(n) {
 		return list.Find(int(last-n), id)
 	}
-	return state.Answer{}, false
+	return dedup.Answer{}, false
 }
 
 func remember(s *state.State, c *command.Command, res command.Result) {
 	if c.RequestID.IsZero() {
 		return
 	}
-	if _, known := AnswerTo(s, c.RequestID); known {
+	id := RequestIDOf(c)
+	if _, known := AnswerTo(s, id); known {
 		return
 	}
 	index := res.Index
 	if index == 0 {
 		index = s.Index
 	}
-	a := state.Answer{Content: contentOf(s, c), Index: index, Exec: res.Exec}
-	a.SetMore(state.AnswerRest{Task: res.Task, Version: res.Version, Ignored: res.Ignored, Mismatch: res.Mismatch, Refused: answerDetails(s, c.Body, res)})
+	a := dedup.Answer{Content: contentOf(s, c), Index: index, Exec: res.Exec}
+	a.SetMore(dedup.AnswerRest{Task: res.Task, Version: res.Version, Ignored: res.Ignored, Mismatch: res.Mismatch, Refused: answerDetails(s, c.Body, res)})
 	s.NextRequest++
 	if !s.Since(command.Version6) {
-		s.Requests.Put(c.RequestID, a)
-		s.RequestAges.Put(state.RequestAge{N: s.NextRequest, At: s.Now}, c.RequestID)
+		s.Requests.Put(id, a)
+		s.RequestAges.Put(dedup.Age{N: s.NextRequest, At: s.Now}, id)
 		return
 	}
-	s.Scratch.Answers.Add(c.RequestID, a)
-	s.RequestIDs.Add(c.RequestID, s.NextRequest)
+	s.Scratch.Answers.Add(id, a)
+	s.RequestIDs.Add(id, s.NextRequest)
 }
 
 // answerDetails returns AnswerRest.Refused for a command that has just succeeded.
@@ -108,7 +110,7 @@ func keepAnswers(s *state.State) {
 // expireRequests forgets answers that are old or too many. It runs behind no savepoint: RequestIDs
 // could not be put back.
 func expireRequests(s *state.State, commands int) {
-	for left := 2*commands + state.ExpireSpare; left > 0 && AnswerExpires(s); {
+	for left := 2*commands + dedup.ExpireSpare; left > 0 && AnswerExpires(s); {
 		if k, id, ok := s.RequestAges.Min(); ok {
 			s.RequestAges.Drop(k)
 			s.Requests.Drop(id)
@@ -121,21 +123,21 @@ func expireRequests(s *state.State, commands int) {
 			s.RequestIDs.Remove(id, n)
 		}
 		if left -= list.Len(); s.Answers.Len() == 0 {
-			s.RequestIDs = state.RequestIndex{} // a map never shrinks
+			s.RequestIDs = dedup.Index{} // a map never shrinks
 		}
 	}
 }
 
 // AnswerExpires reports whether the oldest stored result must be deleted, because it is too old or there are too many.
 func AnswerExpires(s *state.State) bool {
-	if s.StoredAnswers() > state.MaxRequests {
+	if s.StoredAnswers() > dedup.MaxRequests {
 		return true
 	}
 	if k, _, ok := s.RequestAges.Min(); ok {
-		return k.At <= s.Now-state.KeepRequests
+		return k.At <= s.Now-dedup.KeepRequests
 	}
 	_, a, ok := s.Answers.Min()
-	return ok && a.At <= s.Now-state.KeepRequests
+	return ok && a.At <= s.Now-dedup.KeepRequests
 }
 
 // contentOf is the same for two spellings of one request.
@@ -171,7 +173,7 @@ func (x *RepairReceipt) Fields(f *store.Codec) {
 // repeatedRepair returns the stored plan if b repeats the repair that a has answered, and otherwise nil.
 //
 // The rerun of a function replaces its task. A client that resolves the reference name again therefore sends another id.
-func repeatedRepair(s *state.State, b command.Body, a state.Answer) *types.RepairPlan {
+func repeatedRepair(s *state.State, b command.Body, a dedup.Answer) *types.RepairPlan {
 	if _, ok := b.(command.Confirmable); !ok || len(a.More().Refused) == 0 {
 		return nil
 	}

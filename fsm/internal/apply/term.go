@@ -23,9 +23,9 @@ func raiseIncarnation(s *state.State, c *command.RaiseIncarnation) (command.Resu
 	}
 	s.Incarnation = c.To
 	dispatch.ChangeKeyHistory(s, func(h *state.KeyHistory) { h.Restores = append(h.Restores, s.Now) })
-	dispatch.HoldTimeLimitsForRestore(s)
 	admin.ResetMembership(s)
 	stream.ResetTracing(s)
+	dispatch.HoldTimeLimitsForRestore(s)
 	s.Emit(command.Event{Kind: command.IncarnationRaised})
 	return command.Result{}, nil
 }

@@ -18,8 +18,11 @@ const MaxDue = 1024
 // agenda has items, or if the timers are late by at least archive.YieldsFor. A burst of timers therefore cannot starve
 // the agenda or archiving.
 func fireDue(s *state.State) {
+	if k, _, armed := s.Due.Min(); !armed || k.At > s.Now {
+		return
+	}
 	keep := 0
-	if s.Since(command.Version3) && (s.Agenda.Len() > 0 || dispatch.TimerLateness(s) >= archive.YieldsFor) {
+	if s.Since(command.Version3) && (HasAgenda(s) || dispatch.TimerLateness(s) >= archive.YieldsFor) {
 		keep = s.Scratch.Work / 2
 	}
 	for n := 0; n < MaxDue && s.Scratch.Work > keep; n++ {
@@ -72,10 +75,14 @@ func quarantineTimer(s *state.State, k state.DueKey, o state.Owner) {
 }
 
 // NextDue returns the time at which the next timer fires or the next execution is archived, or 0 if neither is pending.
-func NextDue(s *state.State) types.Millis {
-	k, _, armed := s.Due.Min()
-	if at := archive.NextEvictionTime(s); at != 0 && (!armed || at < k.At) {
-		return at
+func NextDue(s *state.State) (next types.Millis) {
+	for _, x := range s.AllNamespaces() {
+		k, _, _ := x.Due.Min()
+		for _, at := range [...]types.Millis{k.At, archive.NextEvictionTimeOf(s, x)} {
+			if at != 0 && (next == 0 || at < next) {
+				next = at
+			}
+		}
 	}
-	return k.At
+	return next
 }

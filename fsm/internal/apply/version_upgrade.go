@@ -11,6 +11,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/internal/state"
 )
 
+// raiseVersion migrates only the default namespace. A migration to a version after command.Namespaces must cover all.
 func raiseVersion(s *state.State, c *command.RaiseVersion) (command.Result, *command.Rejection) {
 	if c.To <= s.Version {
 		return command.Result{}, command.Reject(command.Conflict, "version: must be above the current one")

@@ -132,7 +132,7 @@ func ReadSize(k *types.Kept) int {
 // HasKey reports whether an archived execution was started with an idempotency key.
 func HasKey(k *types.Kept, definition, key string) bool {
 	index, err := IndexOfKept(k)
-	return err == nil && index.Key == key && k.Definition == definition
+	return err == nil && index.Key == key && k.PlainDefinition() == definition
 }
 
 // MayHaveRestarted reports whether Kept.Created of an archived execution may be later than the time at

@@ -55,14 +55,17 @@ func SetStay(s *state.State, c *command.SetStay) (command.Result, *command.Rejec
 }
 
 // NextEvictionTime returns the time at which the execution with the oldest stay may be archived, or 0 if there is none.
-func NextEvictionTime(s *state.State) types.Millis {
-	k, _, ok := s.Dormant.Min()
+func NextEvictionTime(s *state.State) types.Millis { return NextEvictionTimeOf(s, s.NamespaceData) }
+
+// NextEvictionTimeOf is NextEvictionTime for any namespace.
+func NextEvictionTimeOf(s *state.State, x *state.NamespaceData) types.Millis {
+	k, _, ok := x.Dormant.Min()
 	switch stay := s.StayTime(); {
 	case !ok:
 		return 0
-	case s.Dormant.Len() > ManyRest && s.Since(state.EarlyEviction):
+	case x.Dormant.Len() > ManyRest && s.Since(state.EarlyEviction):
 		return k.Since + command.MinStay
-	case s.Dormant.Len() > manyRestBefore5:
+	case x.Dormant.Len() > manyRestBefore5:
 		return k.Since + min(stay, state.LongStay)
 	default:
 		step := stay / StayStep
@@ -189,7 +192,9 @@ func markArchived(s *state.State, e *state.Execution, l *state.Left) {
 		l.ChunkAbove = maxUnchunkedBefore13
 	}
 	s.Out.Left = append(s.Out.Left, l)
-	s.LastLeft = s.Index
+	if s.LastLeft = s.Index; s.Namespace != types.DefaultNamespace {
+		s.LastArchived = s.Index
+	}
 	if s.Since(command.HistoryManifest) {
 		e.RetainFrom = l.At
 		AddCopy(s, copyOf(s, e, s.Index))
@@ -204,7 +209,7 @@ func markArchived(s *state.State, e *state.Execution, l *state.Left) {
 func AttachViews(s *state.State, left []*state.Left) {
 	for _, l := range left {
 		if l.Unread {
-			l.From = s.Snapshot()
+			l.From = s.Snapshot().In(l.Exec.Namespace())
 		}
 	}
 }

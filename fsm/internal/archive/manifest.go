@@ -39,6 +39,9 @@ func copyOf(s *state.State, e *state.Execution, index uint64) Copy {
 	return c
 }
 
+// scopedDefinition returns the name under which the manifest and the history list the copy.
+func (c *Copy) scopedDefinition() string { return types.Scope(c.Exec.Namespace(), c.Definition) }
+
 // AddCopy records that the current entry archives an execution.
 func AddCopy(s *state.State, c Copy) {
 	x, g := currentGroup(s, c)
@@ -52,7 +55,7 @@ func AddCopy(s *state.State, c Copy) {
 func removeCopy(s *state.State, c Copy) {
 	if x, ok := s.SegmentAt(c.Index); ok {
 		x.Groups, x.Changed = slices.Clone(x.Groups), s.Index
-		if i := x.GroupOf(c.Definition, c.Status); i >= 0 && x.Groups[i].Live > 0 {
+		if i := x.GroupOf(c.scopedDefinition(), c.Status); i >= 0 && x.Groups[i].Live > 0 {
 			x.Groups[i].Live--
 			x.Groups[i].Checksum -= types.CopyChecksum(c.Exec, c.Index)
 		}
@@ -82,11 +85,11 @@ func currentGroup(s *state.State, c Copy) (state.Segment, *types.Group) {
 	}
 	x.To, x.Changed, x.Groups = s.Index, s.Index, slices.Clone(x.Groups)
 	x.Records++
-	i := x.GroupOf(c.Definition, c.Status)
+	i := x.GroupOf(c.scopedDefinition(), c.Status)
 	if i < 0 {
 		g := types.Group{First: c.At}
 		if i = len(x.Groups); i < MaxGroups {
-			g.Definition, g.Status = c.Definition, c.Status
+			g.Definition, g.Status = c.scopedDefinition(), c.Status
 		}
 		x.Groups = append(x.Groups, g)
 	}
@@ -112,15 +115,12 @@ func dropExpiredSegments(s *state.State) {
 // GroupExpiry returns a function that sets Expiring and Expired of a group.
 func GroupExpiry(s *state.State) func(types.Group) types.Group {
 	x := CurrentExpiry(s)
-	earliest, latest := types.Micros(1<<63-1), types.Micros(0)
-	note := func(k state.RetentionKey) { earliest, latest = min(earliest, x[k]), max(latest, x[k]) }
-	for status := types.Completed; status <= types.Terminated; status++ {
-		note(state.RetentionKey{Status: status})
-	}
-	for k := range s.Retention.All() {
-		if k.Status != 0 {
-			note(k)
+	earliest, latest := forever, types.Micros(0)
+	for _, until := range x {
+		if until == forever { // The latest time at which a deleted namespace can have archived.
+			until = s.Now.Micros()
 		}
+		earliest, latest = min(earliest, until), max(latest, until)
 	}
 	return func(g types.Group) types.Group {
 		if g.Mixed() {

@@ -111,29 +111,43 @@ func AdvanceCutoff(s *state.State, rule state.RetentionKey, until types.Micros) 
 	}
 }
 
-// Expiry holds the expiry cutoffs of archived executions as of one View, without a reference to that View. It is
-// safe for concurrent reads.
+// Expiry holds the expiry cutoffs of archived executions as of one View, without a reference to that View. It covers all
+// namespaces, so its definitions are scoped. It is safe for concurrent reads.
 type Expiry map[state.RetentionKey]types.Micros
+
+// forever is the cutoff of a deleted namespace, which had no unexpired execution.
+const forever types.Micros = 1<<63 - 1
 
 // CurrentExpiry returns the expiry cutoffs at the current time of s.
 func CurrentExpiry(s *state.State) Expiry {
 	x := Expiry{}
-	for st := types.Completed; st <= types.Terminated; st++ {
-		x[state.RetentionKey{Definition: "", Status: st}] = s.GoneUntil("", st)
+	for _, data := range s.AllNamespaces() {
+		own := s.In(data.Namespace)
+		add := func(definition string, status types.Status) {
+			x[state.RetentionKey{Definition: types.Scope(own.Namespace, definition), Status: status}] = own.GoneUntil(definition, status)
+		}
+		for status := types.Completed; status <= types.Terminated; status++ {
+			add("", status)
+		}
+		for k := range own.Retention.All() {
+			if k.Status != 0 {
+				add(k.Definition, k.Status)
+			}
+		}
 	}
-	for k := range s.Retention.All() {
-		if k.Status != 0 {
-			x[k] = s.GoneUntil(k.Definition, k.Status)
+	for n, r := range s.Namespaces.All() {
+		for status := types.Completed; r.Deleted && status <= types.Terminated; status++ {
+			x[state.RetentionKey{Definition: types.Scope(n, ""), Status: status}] = forever
 		}
 	}
 	return x
 }
 
-// Expired reports whether an archived execution has expired. left is its Kept.LeftAt.
+// Expired reports whether an archived execution has expired. definition is scoped, and left is its Kept.LeftAt.
 func (x Expiry) Expired(definition string, status types.Status, left types.Micros) bool {
-	until, own := x[state.RetentionKey{Definition: definition, Status: status}]
-	if !own {
-		until = x[state.RetentionKey{Definition: "", Status: status}]
+	if until, own := x[state.RetentionKey{Definition: definition, Status: status}]; own {
+		return left <= until
 	}
-	return left <= until
+	n, _ := types.Unscope(definition)
+	return left <= x[state.RetentionKey{Definition: types.Scope(n, ""), Status: status}]
 }

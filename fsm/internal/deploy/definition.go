@@ -10,6 +10,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/internal/registry"
 	"github.com/pawlhq/pawl/fsm/internal/state"
 	"github.com/pawlhq/pawl/fsm/internal/trigger"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // PutDefinition compiles and stores one version of a definition. It replaces different contents only if the command
@@ -99,7 +100,7 @@ func DeleteDefinition(s *state.State, c *command.DeleteDefinition) (command.Resu
 	}
 	registry.ReleasePlan(s, d.Plan)
 	s.Definitions.Remove(d)
-	s.Out.Defined = append(s.Out.Defined, command.DefinitionHint{Name: c.Name, Version: c.Version})
+	s.Out.Defined = append(s.Out.Defined, command.DefinitionHint{Name: types.Scope(s.Namespace, c.Name), Version: c.Version})
 	if next, left := build.LookupDefinition(s, c.Name, 0); left {
 		p, _ := s.Plans.Get(next.Plan)
 		s.Out.Defined = append(s.Out.Defined, DefinitionHint(s, next.Key(), p.Compiled.Reach))
@@ -111,7 +112,7 @@ func DeleteDefinition(s *state.State, c *command.DeleteDefinition) (command.Resu
 }
 
 // DefinitionHint returns the hint that lists the queues which a start of a version may use. reach is the Reach of that
-// version's plan.
+// version's plan. The names in the hint are scoped.
 func DefinitionHint(s *state.State, key state.DefinitionKey, reach []string) command.DefinitionHint {
 	latest, ok := build.LookupDefinition(s, key.Name, 0)
 	h := command.DefinitionHint{Name: key.Name, Version: key.Version, Latest: ok && latest.Version == key.Version}
@@ -119,6 +120,7 @@ func DefinitionHint(s *state.State, key state.DefinitionKey, reach []string) com
 		h.Queues = append(h.Queues, command.Queue(t))
 	}
 	addBuildHints(s, &h)
+	h.Name, h.Queues = types.Scope(s.Namespace, h.Name), types.ScopeAll(s.Namespace, h.Queues)
 	return h
 }
 

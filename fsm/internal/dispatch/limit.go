@@ -199,8 +199,8 @@ func MutLimit(s *state.State, k state.LimitKey) *state.Limit {
 // touchLimit marks a limit as changed. The end of the entry updates its timer and reports it to the scheduler.
 func touchLimit(s *state.State, k state.LimitKey) {
 	const recent = 3 // A step alternates between the limits of its key and its task types.
-	if touched := s.Scratch.Limits; !slices.Contains(touched[max(0, len(touched)-recent):], k) {
-		s.Scratch.Limits = append(s.Scratch.Limits, k)
+	if touched := s.TouchedLimits; !slices.Contains(touched[max(0, len(touched)-recent):], k) {
+		s.TouchedLimits = append(s.TouchedLimits, k)
 	}
 }
 

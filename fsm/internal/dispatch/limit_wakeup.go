@@ -18,9 +18,9 @@ func SettleLimits(s *state.State) {
 	if !s.Since(IdleLimitsAreRemoved) {
 		return
 	}
-	slices.Sort(s.Scratch.Limits)
-	s.Scratch.Limits = slices.Compact(s.Scratch.Limits)
-	for _, k := range s.Scratch.Limits { // the task types that the loop appends need no visit
+	slices.Sort(s.TouchedLimits)
+	s.TouchedLimits = slices.Compact(s.TouchedLimits)
+	for _, k := range s.TouchedLimits { // the task types that the loop appends need no visit
 		l, ok := s.Limits.Get(k)
 		if !ok {
 			continue

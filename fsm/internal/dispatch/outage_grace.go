@@ -1,6 +1,8 @@
 package dispatch
 
 import (
+	"slices"
+
 	"math"
 
 	"github.com/pawlhq/pawl/fsm/command"
@@ -23,8 +25,10 @@ const GraceIsBounded = command.Version18
 
 // ApplyOutage records the outage or the election that an entry reports. term is nil unless the entry begins a term.
 func ApplyOutage(s *state.State, o command.Outage, term *command.BeginTerm) {
-	if term != nil && s.TimeLimitsHeldUntil == heldUntilFirstTerm {
-		beginCatchUp(s)
+	for range s.EnterEach {
+		if term != nil && s.TimeLimitsHeldUntil == heldUntilFirstTerm {
+			beginCatchUp(s)
+		}
 	}
 	switch {
 	case !s.Since(GraceIsBounded):
@@ -57,13 +61,17 @@ func recordOutage(s *state.State, o command.Outage, election bool) {
 	start := o.End - o.Length
 	// The reported length is too short if it is missing, or if the cluster had already missed a timer. An election's
 	// length is only an estimate, so it must not use up a running period, in which the leader writes an entry each second.
-	if k, _, ok := s.Due.Min(); ok && k.At <= start || election && (o.Length == 0 || start < LeaseGraceEnd(s)) {
+	missedTimer := slices.ContainsFunc(s.AllNamespaces(), func(x *state.NamespaceData) bool {
+		k, _, ok := x.Due.Min()
+		return ok && k.At <= start
+	})
+	if missedTimer || election && (o.Length == 0 || start < LeaseGraceEnd(s)) {
 		start = min(start, s.Now-s.Scratch.Elapsed)
 	}
 	separate := addGracePeriod(&g, state.GracePeriod{
 		OutageStart: start, OutageEnd: o.End, NextLease: state.NewLease(s.Index, s.Incarnation, 0), Length: max(command.MinGrace, o.Length),
 	}, election)
-	g.HadLeases = s.Leases.Len() > 0
+	g.HadLeases = slices.ContainsFunc(s.AllNamespaces(), func(x *state.NamespaceData) bool { return x.Leases.Len() > 0 })
 	s.Grace = &g
 	s.Out.Outage = &state.OutageReport{Election: election, Separate: separate, Added: max(0, o.End-max(start, last.OutageEnd))}
 }

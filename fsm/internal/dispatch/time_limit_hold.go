@@ -17,10 +17,13 @@ const (
 	heldUntilFirstTerm types.Millis = -1
 )
 
-// HoldTimeLimitsForRestore holds the time limits until the restored cluster has run for CatchUpTime.
+// HoldTimeLimitsForRestore holds the time limits until the restored cluster has run for CatchUpTime. It changes every
+// namespace, so its command must not be rejected afterwards.
 func HoldTimeLimitsForRestore(s *state.State) {
 	if s.Since(command.ForwardOnly) {
-		s.TimeLimitsHeldUntil = heldUntilFirstTerm
+		for _, x := range s.AllNamespaces() {
+			x.TimeLimitsHeldUntil = heldUntilFirstTerm
+		}
 	}
 }
 

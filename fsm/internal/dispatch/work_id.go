@@ -98,7 +98,7 @@ func ScheduledWork(s *state.State, x *state.Schedule, r *state.ScheduleRun) comm
 	if r.Manual || s.ValueSecret == "" {
 		return command.WorkID{}
 	}
-	return DeriveWorkID(command.WorkID{}, workOfSchedule, command.Join(s.ValueSecret, x.Parsed.Name), uint64(r.At), uint64(x.Created), store.HashText(r.Cron))
+	return DeriveWorkID(command.WorkID{}, workOfSchedule, command.Join(s.WorkSecret(), x.Parsed.Name), uint64(r.At), uint64(x.Created), store.HashText(r.Cron))
 }
 
 // ValueSeed returns the seed of a function's UUIDs and random numbers, or the zero value for any other task. These

@@ -66,7 +66,7 @@ func SetWorkIDFromKey(s *state.State, e *state.Execution, definition string, str
 	if byRequest && root.Lineage().Work.IsZero() { // a sender that began after a restore cannot be repeating lost work
 		incarnation = uint64(state.IDIncarnation(root.ID))
 	}
-	name := command.Join(s.ValueSecret, state.StartKeyText(key.Name, key.Key))
+	name := command.Join(s.WorkSecret(), state.StartKeyText(key.Name, key.Key))
 	SetWorkID(s, e, DeriveWorkID(replaced, WorkOfKey, name, g.Number, uint64(history.Losses), outlived, incarnation))
 }
 

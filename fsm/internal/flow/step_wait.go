@@ -127,7 +127,7 @@ func FireReady(s *state.State, e *state.Execution, t *state.Task, n *def.Node) {
 			dispatch.EmitStateChange(s, def.OnStart, t)
 		}
 		dispatch.ArmTask(s, t)
-		r.Batch = state.AddSorted(r.Batch, t.ID.Serial)
+		r.Batch = AddSorted(r.Batch, t.ID.Serial)
 		Leave(s, r)
 	default: // a WAIT
 		r := Enter(s, e)

@@ -6,6 +6,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/access"
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/store"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // AccessSettings holds the scalars of access control. State has none until command.RequireKey is applied. A value
@@ -56,7 +57,7 @@ func roleRowFields(f *store.Codec, name *string, r *access.Role) {
 }
 
 type bindingKey struct {
-	namespace access.Namespace
+	namespace types.Namespace
 	Subject   access.Subject
 	Role      string
 }

@@ -6,13 +6,12 @@ import (
 	"github.com/pawlhq/pawl/fsm/types"
 )
 
-// Layout of an id, from the highest bit: counter 48, version 4 (always 8), shard 12, variant 2 (binary 10), incarnation
+// Layout of an id, from the highest bit: counter 48, version 4 (always 8), namespace 12, variant 2 (binary 10), incarnation
 // 6, ordinal 20, kind 4, serial 32. The text form is therefore a valid version 8 UUID. Only this file and package types
 // may take one apart. The counter is the log index plus the offset of the cluster's seed; see SeedIDs.
 const (
 	MaxIDIndex   = 1<<48 - 1
 	maxIDOrdinal = 1<<20 - 1
-	MaxIDShard   = 1<<12 - 1
 )
 
 // NewExecID makes the id of the ordinal-th execution that the entry at index makes.
@@ -20,10 +19,7 @@ func NewExecID(index uint64, incarnation uint8, ordinal uint32) types.ExecID {
 	if index > MaxIDIndex || ordinal > maxIDOrdinal || incarnation > command.MaxIncarnation {
 		panic("fsm: id field out of range")
 	}
-	return types.ExecID{
-		Hi: index<<16 | types.IDVersion<<12,
-		Lo: types.IDVariant<<62 | uint64(incarnation)<<56 | uint64(ordinal)<<36,
-	}
+	return types.NewExecID(index, incarnation, ordinal)
 }
 
 // IDCounter returns the counter field of an id.
@@ -96,6 +92,7 @@ func (s *State) CurrentOffsets() idOffsets {
 func (s *State) NextID() types.ExecID {
 	o := s.CurrentOffsets()
 	id := NewExecID(s.Index+o.Counter, s.Incarnation, o.Ordinal+s.Scratch.Executions)
+	id.Hi |= uint64(s.Namespace)
 	s.Scratch.Executions++
 	return id
 }

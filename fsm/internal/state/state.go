@@ -1,9 +1,12 @@
 package state
 
 import (
+	"slices"
+
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
+	"github.com/pawlhq/pawl/fsm/internal/dedup"
 	"github.com/pawlhq/pawl/fsm/search"
 	"github.com/pawlhq/pawl/fsm/store"
 	"github.com/pawlhq/pawl/fsm/types"
@@ -12,23 +15,22 @@ import (
 // State is the machine: every execution, task, queue, timer and definition of the
 // cluster. One goroutine applies entries; others read Views.
 type State struct {
-	Tables
+	ClusterTables
+	// NamespaceData is that of the current namespace; see Enter and In.
+	*NamespaceData
 	Scalars
+	// Log is the undo log of ClusterTables and of the default namespace.
 	Log *store.Log
+	// namespaces is ordered by number, and starts with the default namespace. It is never changed in place.
+	namespaces []*NamespaceData
 	// Callbacks is immutable, and is shared with every View and fork.
 	Callbacks *Callbacks
 
-	// Derived look-ups, checked at use since a rollback does not undo them. Never
-	// ranged over, never in a View.
-	QueueIDs map[command.Queue]QueueID
-	PlanIDs  map[store.Digest]PlanID
-	// PublishedIDs are the numbers of messages by event and id.
-	PublishedIDs map[store.Digest]uint64
-	RequestIDs   RequestIndex
-	CallPlans    map[CallPlanKey]*def.Plan
+	// Derived look-ups, like those of NamespaceData.
+	RequestIDs dedup.Index
+	CallPlans  map[CallPlanKey]*def.Plan
 
 	Out     *Applied
-	Touched []types.ExecID // by the last entry, for Verify
 	Scratch scratch
 	Terms   *search.Terms // room for signatures
 	// FunctionMocks is set by AllowFunctionMocks.
@@ -39,28 +41,20 @@ type State struct {
 	Fault func(any)
 }
 
-// Scalars is the part of State that is no table. A savepoint keeps a copy.
+// Scalars are the scalars that all namespaces share. A savepoint keeps a copy.
 type Scalars struct {
 	Index       uint64
 	Now         types.Millis
 	Incarnation uint8
 	Version     command.Version
-	NextPlan    PlanID
-	NextQueue   QueueID
-	NextTie     uint64
-	NextItem    uint64
 	NextRequest uint64
-	NextMessage uint64
 	// NoExpiryBefore protects leases that nobody could extend during an outage before dispatch.GraceIsBounded.
 	NoExpiryBefore types.Millis
-	OwnSinks       uint32 // plans that name a sink for what happens to their executions
 	// Raised is the entry that raised State from version 1, 0 when it has never been at that.
-	Raised uint64
-	// Both are set and cleared by command.HoldSchedules.
-	SchedulesHeld, SchedulesFull bool
-	Stay                         types.Millis // command.SetStay; 0: as long as is usual
-	LastLeft                     uint64       // entry with which executions left State or came back last
-	LeftAt                       types.Micros // the last result of dispatch.NextRetentionTime
+	Raised   uint64
+	Stay     types.Millis // command.SetStay; 0: as long as is usual
+	LastLeft uint64       // entry with which executions left State or came back last
+	LeftAt   types.Micros // the last result of dispatch.NextRetentionTime
 	// LeftWithKey outdates evidence about any idempotency key from before this index. It is 0 if no
 	// execution with a key was archived before command.OneKeyRule, from which ArchiveChanges takes over.
 	LeftWithKey uint64
@@ -69,45 +63,37 @@ type Scalars struct {
 	// ValueSecret is random, never changes once it is set, and is never returned to a client; see dispatch.ValueSeed.
 	ValueSecret string
 	KeyHistory  *KeyHistory // nil until its first event
-	// DispatchPaused means that new queues begin paused; see command.PauseDispatch.
-	DispatchPaused bool
-	// TimeLimitsHeldUntil postpones the time limits of forward-only executions; see dispatch.PostponeTimeLimit.
-	TimeLimitsHeldUntil types.Millis
-	DeletedQueues       string // a Bloom filter of names; see dispatch.RecordDeletedQueue
 	// Access is nil until the cluster requires its key.
 	Access *AccessSettings
 	// Grace is nil until the first outage from dispatch.GraceIsBounded on.
 	Grace *GraceState
 	// NoShortExpiryBefore is command.MinGrace after the end of the latest outage before dispatch.GraceIsBounded.
 	NoShortExpiryBefore types.Millis
-	ScopeRevision       uint32            // the newest Scope.Revision
-	OpenSweep           *OpenSweep        // nil unless one is running
-	ParkedResolution    *ParkedResolution // nil unless one is running
 	// Tracing is nil until the first command.SetTracing of an incarnation. The counters are those of TracingStatus.
 	Tracing              *TracingState
 	SpansMade, SpansSent uint64
 	ClusterSize          uint8 // the desired number of voters, or 0
 }
 
-// Fields encodes or decodes the scalars, which are the only row of TableMeta.
-func (s *Scalars) Fields(f *store.Codec) {
+// ScalarFields encodes or decodes the only row of TableMeta.
+func ScalarFields(f *store.Codec, s *Scalars, n *NamespaceScalars) {
 	store.Num(f, 1, &s.Index)
 	store.Signed(f, 2, &s.Now)
 	store.Num(f, 3, &s.Incarnation)
-	store.Num(f, 5, &s.NextPlan)
-	store.Num(f, 6, &s.NextQueue)
-	store.Num(f, 7, &s.NextTie)
-	store.Num(f, 8, &s.NextItem)
+	store.Num(f, 5, &n.NextPlan)
+	store.Num(f, 6, &n.NextQueue)
+	store.Num(f, 7, &n.NextTie)
+	store.Num(f, 8, &n.NextItem)
 	store.Signed(f, 9, &s.NoExpiryBefore)
 	store.Num(f, 10, &s.NextRequest)
-	store.Num(f, 20, &s.OwnSinks)
-	store.Num(f, 21, &s.NextMessage)
+	store.Num(f, 20, &n.OwnSinks)
+	store.Num(f, 21, &n.NextMessage)
 	if f.Reading() || s.Version > command.Version1 {
 		command.VersionField(f, 22, &s.Version)
 	}
 	store.Num(f, 23, &s.Raised)
-	f.Flag(24, &s.SchedulesHeld)
-	f.Flag(25, &s.SchedulesFull)
+	f.Flag(24, &n.SchedulesHeld)
+	f.Flag(25, &n.SchedulesFull)
 	store.Signed(f, 26, &s.Stay)
 	store.Num(f, 27, &s.LastLeft)
 	store.Num(f, 28, &s.LeftWithKey)
@@ -115,25 +101,20 @@ func (s *Scalars) Fields(f *store.Codec) {
 	store.Num(f, 30, &s.EvidenceFrom)
 	store.Optional(f, 31, &s.Access, (*AccessSettings).fields)
 	store.Signed(f, 32, &s.NoShortExpiryBefore)
-	store.Num(f, 33, &s.ScopeRevision)
-	store.Optional(f, 34, &s.OpenSweep, (*OpenSweep).fields)
+	store.Num(f, 33, &n.ScopeRevision)
+	store.Optional(f, 34, &n.OpenSweep, (*OpenSweep).fields)
 	store.Num(f, 35, &s.ClusterSize)
 	store.Optional(f, 36, &s.Tracing, (*TracingState).fields)
 	store.Num(f, 37, &s.SpansMade)
 	store.Num(f, 38, &s.SpansSent)
 	store.Str(f, 50, &s.ValueSecret)
-	f.Flag(51, &s.DispatchPaused)
-	store.Optional(f, 113, &s.ParkedResolution, (*ParkedResolution).fields)
+	f.Flag(51, &n.DispatchPaused)
+	store.Optional(f, 113, &n.ParkedResolution, (*ParkedResolution).fields)
 	store.Optional(f, 120, &s.KeyHistory, (*KeyHistory).fields)
 	store.Optional(f, 130, &s.Grace, (*GraceState).fields)
-	store.Signed(f, 131, &s.TimeLimitsHeldUntil)
-	store.Str(f, 132, &s.DeletedQueues)
-}
-
-func (s Scalars) hash() store.Digest {
-	f := store.Write([]byte{byte(TableMeta)})
-	s.Fields(&f)
-	return store.HashRow(f.Written())
+	store.Signed(f, 131, &n.TimeLimitsHeldUntil)
+	store.Str(f, 132, &n.DeletedQueues)
+	store.Num(f, 133, &n.LastArchived)
 }
 
 // scratch is what one entry needs while it is applied. It is empty between entries.
@@ -155,9 +136,7 @@ type scratch struct {
 	Left     int // units that commands may still spend
 	Steps    int // of them or of Work: what the item at hand may still spend
 	Soon     []Item
-	Queues   []QueueID  // touched, for Applied.Ready
-	Limits   []LimitKey // touched, for Applied.Permits
-	Answers  answerList
+	Answers  dedup.List
 	Events   []command.Event // room for those of Applied, as the next
 	Ends     []End
 	Spans    []Span
@@ -187,24 +166,39 @@ type scratch struct {
 // Since reports whether State is at v or above, so that what came with v holds.
 func (s *State) Since(v command.Version) bool { return s.Version >= v }
 
-// Digest sums up State as of the last entry.
-func (s *State) Digest() store.Digest { return s.Log.Digest().Add(s.Scalars.hash()) }
-
-// Emit adds an event to the output of the current entry.
-func (s *State) Emit(e command.Event) { s.Out.Events = append(s.Out.Events, e) }
+// Emit adds an event of the current namespace to the output of the current entry.
+func (s *State) Emit(e command.Event) {
+	e.Namespace = s.Namespace
+	s.Out.Events = append(s.Out.Events, e)
+}
 
 // Snapshot returns the immutable copy of s that a View reads.
 func (s *State) Snapshot() *State {
-	return &State{Tables: s.Tables.view(), Scalars: s.Scalars, Log: s.Log.View(), Callbacks: s.Callbacks}
+	v := &State{Scalars: s.Scalars, Callbacks: s.Callbacks, namespaces: make([]*NamespaceData, len(s.namespaces))}
+	for i, x := range s.namespaces {
+		if v.namespaces[i] = x.view(); x == s.NamespaceData {
+			v.NamespaceData = v.namespaces[i]
+		}
+	}
+	v.Log = v.namespaces[0].log
+	v.ClusterTables.enter(v.namespaces[0].Set)
+	s.namespaces[0].viewed = nil // The next View needs its own set for ClusterTables.
+	return v
 }
 
-// ForkState returns an independent State that starts with the contents of s, which must be that of a View.
+// ForkState returns an independent State that starts with the contents of s, which must be that of a View. Only the
+// current namespace and ClusterTables may be changed in it.
 func (s *State) ForkState() *State {
-	fork := &State{
-		Scalars: s.Scalars, Log: s.Log.View(), Callbacks: s.Callbacks, Out: &Applied{},
-		PlanIDs: map[store.Digest]PlanID{}, PublishedIDs: map[store.Digest]uint64{}, CallPlans: map[CallPlanKey]*def.Plan{},
+	root := s.namespaces[0].fork()
+	fork := &State{NamespaceData: root, Scalars: s.Scalars, Log: root.log, Callbacks: s.Callbacks, Out: &Applied{},
+		CallPlans: map[CallPlanKey]*def.Plan{}, namespaces: append([]*NamespaceData{root}, s.namespaces[1:]...)}
+	fork.ClusterTables.enter(root.Set)
+	if s.Namespace != types.DefaultNamespace {
+		fork.NamespaceData = s.NamespaceData.fork()
+		if i := slices.Index(fork.namespaces, s.NamespaceData); i >= 0 {
+			fork.namespaces[i] = fork.NamespaceData
+		}
 	}
-	fork.Tables = s.Tables.fork(fork.Log)
 	return fork
 }
 
@@ -214,25 +208,26 @@ func (s *State) AllowFunctionMocks() { s.FunctionMocks = true }
 
 // savepoint marks a place to return to.
 type savepoint struct {
-	log          store.Savepoint
-	scalars      Scalars
-	events       int
-	spans        int
-	soon         int
-	grants       int
-	callResults  int
-	defined      int
-	begun        *command.TermBegun
-	expired      int
-	left         int
-	back         int
-	ids, answers int // bytes of scratch.Answers
+	log, namespaceLog store.Savepoint
+	scalars           Scalars
+	namespaceScalars  NamespaceScalars
+	events            int
+	spans             int
+	soon              int
+	grants            int
+	callResults       int
+	defined           int
+	begun             *command.TermBegun
+	expired           int
+	left              int
+	back              int
+	ids, answers      int // bytes of scratch.Answers
 }
 
-// Save returns a savepoint for Rollback. It is valid only within the current entry.
+// Save returns a savepoint for Rollback. It is valid only within the current entry and the current namespace.
 func (s *State) Save() savepoint {
 	return savepoint{
-		log: s.Log.Save(), scalars: s.Scalars, spans: len(s.Out.Spans),
+		log: s.Log.Save(), namespaceLog: s.log.Save(), scalars: s.Scalars, namespaceScalars: s.NamespaceScalars, spans: len(s.Out.Spans),
 		events: len(s.Out.Events), soon: len(s.Scratch.Soon), grants: len(s.Out.Grants), callResults: len(s.Out.CallResults),
 		defined: len(s.Out.Defined), begun: s.Out.Begun, expired: s.Out.Expired,
 		left: len(s.Out.Left), back: len(s.Out.Back), ids: len(s.Scratch.Answers.IDs), answers: len(s.Scratch.Answers.Rest),
@@ -243,7 +238,8 @@ func (s *State) Save() savepoint {
 // then.
 func (s *State) Rollback(p savepoint) {
 	s.Log.Rollback(p.log)
-	s.Scalars = p.scalars
+	s.log.Rollback(p.namespaceLog)
+	s.Scalars, s.NamespaceScalars = p.scalars, p.namespaceScalars
 	s.Out.Events, s.Out.Spans = s.Out.Events[:p.events], s.Out.Spans[:p.spans]
 	s.Scratch.Soon = s.Scratch.Soon[:p.soon]
 	s.Out.Grants, s.Out.CallResults = s.Out.Grants[:p.grants], s.Out.CallResults[:p.callResults]
@@ -278,3 +274,12 @@ func (s *State) Guarded(f func() *command.Rejection) (refused *command.Rejection
 // OnFault makes Apply call f with the value of each panic that it is about to roll back. The stack of the panic is
 // still intact during the call. f must not change State.
 func (s *State) OnFault(f func(v any)) { s.Fault = f }
+
+// StoredAnswers returns the number of answers that State keeps for repeated requests. It is valid only between entries.
+func (s *State) StoredAnswers() int {
+	n := s.Requests.Len()
+	if last, list, ok := s.Answers.Min(); ok {
+		n += list.Len() + int(s.NextRequest-last)
+	}
+	return n
+}

@@ -3,6 +3,7 @@ package state
 import (
 	"github.com/pawlhq/pawl/fsm/access"
 	"github.com/pawlhq/pawl/fsm/command"
+	"github.com/pawlhq/pawl/fsm/internal/dedup"
 	"github.com/pawlhq/pawl/fsm/store"
 	"github.com/pawlhq/pawl/fsm/types"
 )
@@ -17,7 +18,7 @@ type (
 		*store.Records[uint64, Item, *Item]
 	}
 	answerTable struct {
-		*store.Rows[uint64, answerList]
+		*store.Rows[uint64, dedup.List]
 	}
 	apiTokenTable struct {
 		*store.Rows[access.TokenID, access.Token]
@@ -120,6 +121,9 @@ type (
 	movedSubqueueTable struct {
 		*store.Rows[SubqueueKey, SubqueuePlace]
 	}
+	namespaceTable struct {
+		*store.Rows[types.Namespace, NamespaceRow]
+	}
 	oldSecretTable struct{ *store.Rows[uint64, OldSecret] }
 	outboxTable    struct{ *store.Rows[NoticeKey, Notice] }
 	ownerTable     struct {
@@ -162,10 +166,10 @@ type (
 		*store.Rows[ReceiverKey, Receiver]
 	}
 	requestAgeTable struct {
-		*store.Rows[RequestAge, command.RequestID]
+		*store.Rows[dedup.Age, command.RequestID]
 	}
 	requestTable struct {
-		*store.Rows[command.RequestID, Answer]
+		*store.Rows[command.RequestID, dedup.Answer]
 	}
 	retentionTable struct {
 		*store.Rows[RetentionKey, Retention]

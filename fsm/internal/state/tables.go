@@ -5,12 +5,53 @@ import (
 	"iter"
 
 	"github.com/pawlhq/pawl/fsm/command"
+	"github.com/pawlhq/pawl/fsm/internal/dedup"
 	"github.com/pawlhq/pawl/fsm/store"
 	"github.com/pawlhq/pawl/fsm/table"
 	"github.com/pawlhq/pawl/fsm/types"
 )
 
-// Tables is everything that State stores but its scalars.
+// ClusterTables are the tables that all namespaces share. Every table is a field of either this struct or Tables.
+type ClusterTables struct {
+	Namespaces     namespaceTable
+	Requests       requestTable // this and the next: answers of before Version6
+	RequestAges    requestAgeTable
+	Members        memberTable
+	Tokens         tokenTable
+	Uploads        uploadTable        // large commands, while they come in pieces
+	Answers        answerTable        // what requests were told, the oldest first
+	Manifest       manifestTable      // the history that must exist, by Segment.From
+	ArchiveChanges archiveChangeTable // when the archive last changed, by bucket
+	Seeds          seedTable          // one row for each incarnation whose ids are seeded
+	Accounts       accountTable
+	APITokens      apiTokenTable
+	Roles          roleTable // without the built-in roles
+	Bindings       bindingTable
+	Providers      providerTable
+	Audit          auditTable
+}
+
+// enter creates the tables in the set of the default namespace.
+func (t *ClusterTables) enter(set *store.Set) {
+	store.AddRows(set, 20, &t.Requests.Rows, dedup.CompareRequests, dedup.AnswerFields)
+	store.AddRows(set, 21, &t.RequestAges.Rows, dedup.CompareAges, dedup.AgeFields)
+	store.AddRows(set, 47, &t.Members.Rows, compareNode, memberFields)
+	store.AddRows(set, 48, &t.Tokens.Rows, compareToken, tokenFields)
+	store.AddRows(set, 51, &t.Uploads.Rows, dedup.CompareRequests, uploadFields)
+	store.AddRows(set, 52, &t.Answers.Rows, cmp.Compare, dedup.ListFields)
+	store.AddRows(set, 53, &t.Manifest.Rows, cmp.Compare, segmentFields)
+	store.AddRows(set, 54, &t.ArchiveChanges.Rows, cmp.Compare, archiveChangeFields)
+	store.AddRows(set, 57, &t.Seeds.Rows, cmp.Compare, idOffsetsFields)
+	store.AddRows(set, 58, &t.Accounts.Rows, cmp.Compare, accountRowFields)
+	store.AddRows(set, 59, &t.APITokens.Rows, cmp.Compare, apiTokenRowFields)
+	store.AddRows(set, 60, &t.Roles.Rows, cmp.Compare, roleRowFields)
+	store.AddRows(set, 61, &t.Bindings.Rows, compareBinding, bindingRowFields)
+	store.AddRows(set, 62, &t.Providers.Rows, cmp.Compare, providerRowFields)
+	store.AddRows(set, 63, &t.Audit.Rows, compareAudit, auditRowFields)
+	store.AddRows(set, 126, &t.Namespaces.Rows, cmp.Compare, namespaceRowFields)
+}
+
+// Tables are the tables that exist once for each namespace.
 type Tables struct {
 	*store.Set
 	entityTables
@@ -34,8 +75,6 @@ type Tables struct {
 	Due         dueTable
 	Agenda      agendaTable
 	Keys        startKeyTable
-	Requests    requestTable // this and the next: answers of before Version6
-	RequestAges requestAgeTable
 
 	ByTime        timeIndex
 	ByType        typeIndex
@@ -65,25 +104,11 @@ type Tables struct {
 	Outbox       outboxTable // what sinks are to be told
 	Logs         logTable    // lines that were written about records
 	Integrations integrationTable
-	Members      memberTable
-	Tokens       tokenTable
 	Dormant      dormantTable   // executions that have ended, since when they rest
 	Retention    retentionTable // how long those are kept that have left
-	Uploads      uploadTable    // large commands, while they come in pieces
-	Answers      answerTable    // what requests were told, the oldest first
 
-	Manifest       manifestTable      // the history that must exist, by Segment.From
-	ArchiveChanges archiveChangeTable // when the archive last changed, by bucket
-	SharedKeys     sharedKeyTable     // executions whose idempotency key another one has in Keys
-	DeferredRuns   deferredRunTable   // runs of schedules that wait for the lookup of a key
-	Seeds          seedTable          // one row for each incarnation whose ids are seeded
-
-	Accounts  accountTable
-	APITokens apiTokenTable
-	Roles     roleTable // without the built-in roles
-	Bindings  bindingTable
-	Providers providerTable
-	Audit     auditTable
+	SharedKeys   sharedKeyTable   // executions whose idempotency key another one has in Keys
+	DeferredRuns deferredRunTable // runs of schedules that wait for the lookup of a key
 
 	Pages       pageTable       // the streams of executions
 	ChunkCounts chunkCountTable // chunks that current leases have appended
@@ -119,10 +144,12 @@ type None struct{}
 const (
 	TableMeta  store.TableID = 1  // one row: the scalars
 	tableZones store.TableID = 46 // this and all behind it are unknown to version 1, and left out when empty
+	// TableOfNamespaces has the scalars and rows of all namespaces but the default one, each behind its namespace's number.
+	TableOfNamespaces store.TableID = 127
 )
 
-// NewTables returns empty tables that record their changes in log.
-func NewTables(log *store.Log) Tables {
+// newTables returns empty tables that record their changes in log.
+func newTables(log *store.Log) Tables {
 	t := Tables{Set: store.NewSet(log), Opened: table.New[OpenKey, None](compareOpen)}
 	t.OpenTasks.tree = table.Read(t.Opened)
 	t.enter(t.Set)
@@ -152,8 +179,6 @@ func (t *Tables) enter(set *store.Set) {
 	store.AddRows(set, 17, &t.Due.Rows, compareDue, dueFields)
 	store.AddRecords(set, 18, &t.Agenda.Records, cmp.Compare)
 	store.AddRows(set, 19, &t.Keys.Rows, compareStart, startFields)
-	store.AddRows(set, 20, &t.Requests.Rows, compareRequest, requestFields)
-	store.AddRows(set, 21, &t.RequestAges.Rows, compareRequestAge, requestAgeFields)
 	store.AddRows(set, 22, &t.ByTime.Rows, CompareTime, timeFields)
 	store.AddRows(set, 23, &t.ByType.Rows, compareType, typeFields)
 	store.AddRows(set, 24, &t.ByStatus.Rows, compareStatus, statusFields)
@@ -177,23 +202,10 @@ func (t *Tables) enter(set *store.Set) {
 	store.AddRows(set, 44, &t.Logs.Rows, compareLog, logFields)
 	store.AddRows(set, 45, &t.Hooks.Rows, compareHook, hookFields)
 	store.AddRows(set, 46, &t.Zones.Rows, cmp.Compare, zoneFields)
-	store.AddRows(set, 47, &t.Members.Rows, compareNode, memberFields)
-	store.AddRows(set, 48, &t.Tokens.Rows, compareToken, tokenFields)
 	store.AddRows(set, 49, &t.Dormant.Rows, compareDormant, dormantFields)
 	store.AddRows(set, 50, &t.Retention.Rows, compareRetention, retentionFields)
-	store.AddRows(set, 51, &t.Uploads.Rows, compareRequest, uploadFields)
-	store.AddRows(set, 52, &t.Answers.Rows, cmp.Compare, answerListFields)
-	store.AddRows(set, 53, &t.Manifest.Rows, cmp.Compare, segmentFields)
-	store.AddRows(set, 54, &t.ArchiveChanges.Rows, cmp.Compare, archiveChangeFields)
 	store.AddRows(set, 55, &t.SharedKeys.Rows, compareSharedKey, sharedKeyFields)
 	store.AddRows(set, 56, &t.DeferredRuns.Rows, cmp.Compare, deferredRunsFields)
-	store.AddRows(set, 57, &t.Seeds.Rows, cmp.Compare, idOffsetsFields)
-	store.AddRows(set, 58, &t.Accounts.Rows, cmp.Compare, accountRowFields)
-	store.AddRows(set, 59, &t.APITokens.Rows, cmp.Compare, apiTokenRowFields)
-	store.AddRows(set, 60, &t.Roles.Rows, cmp.Compare, roleRowFields)
-	store.AddRows(set, 61, &t.Bindings.Rows, compareBinding, bindingRowFields)
-	store.AddRows(set, 62, &t.Providers.Rows, cmp.Compare, providerRowFields)
-	store.AddRows(set, 63, &t.Audit.Rows, compareAudit, auditRowFields)
 	store.AddRecords(set, 64, &t.Pages.Records, ComparePage)
 	store.AddRows(set, 65, &t.ChunkCounts.Rows, types.TaskID.Compare, chunkCountFields)
 	store.AddRows(set, 66, &t.Revisions.Rows, compareRevision, revisionFields)
@@ -281,37 +293,12 @@ type Table struct {
 	Rows iter.Seq[[]byte]
 }
 
-// EncodedTables returns the rows of all tables in one of their encodings.
-func (s *State) EncodedTables(form store.Form) iter.Seq[Table] {
-	return func(yield func(Table) bool) {
-		if !yield(Table{TableMeta, s.metaRow()}) {
-			return
-		}
-		for id, rows := range s.Rows(form) {
-			if id >= tableZones && bare(rows) {
-				continue
-			}
-			if !yield(Table{id, rows}) {
-				return
-			}
-		}
-	}
-}
-
 // bare reports whether a table has no rows.
 func bare(rows iter.Seq[[]byte]) bool {
 	for range rows {
 		return false
 	}
 	return true
-}
-
-func (s *State) metaRow() iter.Seq[[]byte] {
-	return func(yield func([]byte) bool) {
-		f := store.Write([]byte{byte(TableMeta)})
-		s.Scalars.Fields(&f)
-		yield(f.Written())
-	}
 }
 
 // setSearches gives the tables that every step uses a search with an inlined comparison. The comparison functions must

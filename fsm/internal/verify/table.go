@@ -3,6 +3,7 @@ package verify
 import (
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/internal/admin"
+	"github.com/pawlhq/pawl/fsm/internal/dedup"
 	"github.com/pawlhq/pawl/fsm/internal/dispatch"
 	"github.com/pawlhq/pawl/fsm/internal/flow"
 	"github.com/pawlhq/pawl/fsm/internal/state"
@@ -172,7 +173,7 @@ func verifyCache(s *state.State) error {
 // verifyDigest sums up all rows anew, from the bytes of their payloads.
 func verifyDigest(s *state.State) error {
 	var sum store.Digest
-	for t := range s.EncodedTables(store.Rehashed) {
+	for t := range s.NamespaceRows(store.Rehashed) {
 		if t.ID == state.TableMeta {
 			continue
 		}
@@ -180,7 +181,7 @@ func verifyDigest(s *state.State) error {
 			sum = sum.Add(store.HashRow(row))
 		}
 	}
-	if sum != s.Log.Digest() {
+	if sum != s.RowDigest() {
 		return state.InvariantError("the digest differs from the sum of all rows")
 	}
 	return nil
@@ -200,7 +201,7 @@ func verifyBounds(s *state.State) error {
 		return state.InvariantError("an agenda item is numbered beyond the next")
 	case s.Requests.Len() != s.RequestAges.Len():
 		return state.InvariantError("requests and their ages differ in number")
-	case s.StoredAnswers() > state.MaxRequests+command.MaxCommands:
+	case s.StoredAnswers() > dedup.MaxRequests+command.MaxCommands:
 		return state.InvariantError("more requests are remembered than allowed")
 	}
 	return nil

@@ -26,6 +26,19 @@ func State(s *state.State, l Level) error {
 	if l == Full {
 		return All(s)
 	}
+	return inEachNamespace(s, verifyTouched)
+}
+
+func inEachNamespace(s *state.State, check func(*state.State) error) error {
+	for _, x := range s.AllNamespaces() {
+		if err := check(s.In(x.Namespace)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func verifyTouched(s *state.State) error {
 	ids := slices.Clone(s.Touched)
 	slices.SortFunc(ids, types.ExecID.Compare)
 	for _, id := range slices.Compact(ids) {
@@ -40,7 +53,14 @@ func State(s *state.State, l Level) error {
 
 // All checks every execution and every table, and returns the first violation.
 func All(s *state.State) error {
+	return cmp.Or(inEachNamespace(s, verifyNamespace), verifyUploads(s), s.VerifySeeds(), verifyManifest(s), verifyAccess(s))
+}
+
+func verifyNamespace(s *state.State) error {
 	for _, e := range s.Executions.All() {
+		if e.ID.Namespace() != s.Namespace {
+			return state.InvariantError("execution ", e.ID.String(), " is stored in another namespace")
+		}
 		if err := verifyExecution(s, e); err != nil {
 			return err
 		}
@@ -50,8 +70,8 @@ func All(s *state.State) error {
 			return err
 		}
 	}
-	return cmp.Or(verifyQueues(s), verifyRows(s), verifyIndexes(s), verifyPlans(s), verifyDigest(s), verifyBounds(s), verifyUploads(s),
-		s.VerifySeeds(), verifyManifest(s), verifySharedKeys(s), verifyAccess(s), verifyRevisions(s), Policies(s), verifyTracing(s), verifyTools(s), verifyReservations(s),
+	return cmp.Or(verifyQueues(s), verifyRows(s), verifyIndexes(s), verifyPlans(s), verifyDigest(s), verifyBounds(s),
+		verifySharedKeys(s), verifyRevisions(s), Policies(s), verifyTracing(s), verifyTools(s), verifyReservations(s),
 		verifyEqualCalls(s), verifyKeyGenerations(s), VerifyCallOrder(s), verifyStalls(s), verifyTriggers(s), Entities(s), PendingRequests(s), verifyBuilds(s))
 }
 

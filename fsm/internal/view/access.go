@@ -28,7 +28,7 @@ func (v View) AccessSettings() access.Settings {
 func (v View) AccessRules() *access.Rules {
 	s := StateOf(v)
 	return access.NewRules(access.Contents{
-		Settings: v.AccessSettings(), Accounts: admin.CollectValues(s.Accounts.All()), Tokens: admin.CollectValues(s.APITokens.All()),
+		Settings: v.AccessSettings(), Namespaces: admin.Namespaces(s), Accounts: admin.CollectValues(s.Accounts.All()), Tokens: admin.CollectValues(s.APITokens.All()),
 		Roles: admin.CollectValues(s.Roles.All()), Bindings: admin.CollectValues(s.Bindings.All()), Providers: admin.CollectValues(s.Providers.All()),
 	})
 }

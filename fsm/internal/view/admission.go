@@ -36,9 +36,10 @@ func MayGrow(b command.Body) bool { return command.DeclarationOf(b).Growth != co
 // IsRepeat reports whether c repeats an accepted call, so that applying it stores no new work. Views lack the
 // necessary indexes. The caller must not apply an entry concurrently.
 func IsRepeat(s *state.State, c *command.Command) bool {
-	if _, known := apply.AnswerTo(s, c.RequestID); known && !c.RequestID.IsZero() {
+	if _, known := apply.AnswerTo(s, apply.RequestIDOf(c)); known && !c.RequestID.IsZero() {
 		return true
 	}
+	s = s.In(c.Stamp.Namespace)
 	switch b := c.Body.(type) {
 	case *command.StartExecution:
 		return b.Key != "" && keyPreventsStart(s, b, c.Outside)
@@ -143,8 +144,7 @@ func (v View) IsFromWorker(b command.Body) bool {
 // awaitsEvent reports whether an event would end an open task, either as a webhook delivery or through a handler.
 // It returns false if the search exceeds the budget of one command.
 func (v View) awaitsEvent(c *command.PublishEvent) bool {
-	of := StateOf(v)
-	s := &state.State{Tables: of.Tables, Scalars: of.Scalars, Log: of.Log} // Evaluations change the budget, and a View is shared.
+	s := StateOf(v).Reader() // Evaluations change the budget, and a View is shared.
 	s.Scratch.Steps = state.MaxSteps
 	d := &state.Delivery{S: s, Published: state.Published{Event: c.Event, ID: c.ID, Payload: state.RawData(trigger.PayloadAsJSON(trigger.TrimByteOrderMark(s, c.Payload)))}}
 	for name, ok := trigger.NextHandler(s, c.Event, ""); ok && s.Scratch.Steps > 0; name, ok = trigger.NextHandler(s, c.Event, command.Join(name, "\x00")) {

@@ -36,7 +36,7 @@ func (k *Keeper) Keep(l *state.Left) *types.Kept {
 		KeeperState(k).Out = &state.Applied{}
 	}
 	l = archive.WithAllRows(l)
-	kept := &types.Kept{Exec: l.Exec, Left: l.Index, Definition: l.Plans[0].Name, Status: l.Execution.Status, Created: l.Execution.Created, LeftAt: l.At}
+	kept := &types.Kept{Exec: l.Exec, Left: l.Index, Definition: types.Scope(l.Exec.Namespace(), l.Plans[0].Name), Status: l.Execution.Status, Created: l.Execution.Created, LeftAt: l.At}
 	if l.Bytes > l.ChunkAbove {
 		encodeChunked(l, kept)
 	} else {
@@ -46,7 +46,7 @@ func (k *Keeper) Keep(l *state.Left) *types.Kept {
 		kept.Body, kept.Terms = slices.Clone(k.body), k.termsOf(l)
 	}
 	if key := l.Execution.IndexedKey(); key != "" {
-		kept.Key = state.KeyTerm(kept.Definition, key)
+		kept.Key = state.KeyTerm(l.Plans[0].Name, key)
 	}
 	for _, p := range l.Plans {
 		kept.Shared = append(kept.Shared, p.Source)

@@ -27,9 +27,9 @@ func (v View) CopyEvidence(k *types.Kept) (command.Outside, error) {
 	if err != nil {
 		return command.Outside{}, err
 	}
-	o := command.Outside{At: v.Index(), Left: k.Left, LeftAt: k.LeftAt, Definition: k.Definition, Status: k.Status}
+	o := command.Outside{At: v.Index(), Left: k.Left, LeftAt: k.LeftAt, Definition: k.PlainDefinition(), Status: k.Status}
 	if index.Key != "" {
-		o.Key = state.KeyTerm(k.Definition, index.Key)
+		o.Key = state.KeyTerm(k.PlainDefinition(), index.Key)
 	}
 	return o, nil
 }

@@ -45,7 +45,7 @@ func (v View) RecallFrom(k *types.Kept, skip int) iter.Seq2[*command.Command, er
 			if c.Body, err = archive.EncodeRemains(parts[i]); i == 0 {
 				c.Shared = k.Shared
 			}
-			if !yield(&command.Command{RequestID: archive.RecallID(k.Exec, k.Left+evidence.At, c.Part), Body: c, Outside: evidence}, err) {
+			if !yield(&command.Command{RequestID: archive.RecallID(k.Exec, k.Left+evidence.At, c.Part), Stamp: command.AccessStamp{Namespace: k.Exec.Namespace()}, Body: c, Outside: evidence}, err) {
 				return
 			}
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/types"
 )
 
-// Past reads the archive as of the index of one View.
+// Past reads the archive of one View: its namespace, as of its index.
 type Past interface {
 	// Kept returns an archived execution, or nil if there is none.
 	Kept(id types.ExecID) (*types.Kept, error)

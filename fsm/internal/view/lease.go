@@ -44,39 +44,41 @@ func (v View) CheckFunctionLease(id types.TaskID, lease command.Lease, queues []
 	return nil
 }
 
-// HeldAt gives the leases that were granted to slots of one start of a node: the slot, the task and the
+// HeldAt gives the leases in all namespaces that were granted to slots of one start of a node: the slot, the task and the
 // lease of each.
 //
 //go:noinline
 func (v View) HeldAt(node types.NodeID, boot uint32) iter.Seq[command.Leased] {
-	return func(yield func(command.Leased) bool) {
-		for k, lease := range StateOf(v).Leases.From(state.LeaseKey{Node: node, Boot: boot}) {
+	return inAllNamespaces(v, func(s *state.State, yield func(command.Leased) bool) bool {
+		for k, lease := range s.Leases.From(state.LeaseKey{Node: node, Boot: boot}) {
 			if k.Node != node || k.Boot != boot {
-				return
+				break
 			}
-			if t, ok := StateOf(v).Tasks.Get(k.Task); ok && !yield(command.Leased{Slot: t.Holder, Task: k.Task, Lease: lease}) {
-				return
+			if t, ok := s.Tasks.Get(k.Task); ok && !yield(command.Leased{Slot: t.Holder, Task: k.Task, Lease: lease}) {
+				return false
 			}
 		}
-	}
+		return true
+	})
 }
 
-// HeldElsewhere gives the leases that workers have by other nodes than one, or by earlier
+// HeldElsewhere gives the leases in all namespaces that workers have by other nodes than one, or by earlier
 // starts of it: the worker, the task and the lease of each. It leaves out local steps, whose holder is
 // the slot of their function and says nothing about the worker's current node.
 //
 //go:noinline
 func (v View) HeldElsewhere(node types.NodeID, boot uint32) iter.Seq[command.Leased] {
-	return func(yield func(command.Leased) bool) {
-		for k, lease := range StateOf(v).Leases.All() {
+	return inAllNamespaces(v, func(s *state.State, yield func(command.Leased) bool) bool {
+		for k, lease := range s.Leases.All() {
 			if k.Node == node && k.Boot == boot {
 				continue
 			}
-			if t, ok := StateOf(v).Tasks.Get(k.Task); ok && !t.Local && !yield(command.Leased{Worker: t.Worker, Task: k.Task, Lease: lease}) {
-				return
+			if t, ok := s.Tasks.Get(k.Task); ok && !t.Local && !yield(command.Leased{Worker: t.Worker, Task: k.Task, Lease: lease}) {
+				return false
 			}
 		}
-	}
+		return true
+	})
 }
 
 // LocalSteps returns the local steps that were leased under a function's lease and are still leased. Only the fields
@@ -105,22 +107,23 @@ func (v View) LocalSteps(id types.TaskID, lease command.Lease) (steps []command.
 	return steps, true
 }
 
-// ShortLeases returns the short leases that were last renewed before a time. Only the fields Worker, Task and
+// ShortLeases returns the short leases in all namespaces that were last renewed before a time. Only the fields Worker, Task and
 // Lease are set.
 //
 //go:noinline
 func (v View) ShortLeases(renewedBefore types.Millis) iter.Seq[command.Leased] {
-	return func(yield func(command.Leased) bool) {
-		for k, lease := range StateOf(v).Leases.All() {
-			t, _ := StateOf(v).Tasks.Get(k.Task)
-			if t.ShortLease == 0 || max(t.Updated, t.Granted) >= renewedBefore || StateOf(v).ExecOf(t).Over(t) {
+	return inAllNamespaces(v, func(s *state.State, yield func(command.Leased) bool) bool {
+		for k, lease := range s.Leases.All() {
+			t, _ := s.Tasks.Get(k.Task)
+			if t.ShortLease == 0 || max(t.Updated, t.Granted) >= renewedBefore || s.ExecOf(t).Over(t) {
 				continue
 			}
 			if !yield(command.Leased{Worker: t.Worker, Task: t.ID, Lease: lease}) {
-				return
+				return false
 			}
 		}
-	}
+		return true
+	})
 }
 
 // leaseIndex returns the index of the entry that granted a lease.

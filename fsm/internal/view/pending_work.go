@@ -7,46 +7,52 @@ import (
 	"github.com/pawlhq/pawl/fsm/internal/apply"
 	"github.com/pawlhq/pawl/fsm/internal/deploy"
 	"github.com/pawlhq/pawl/fsm/internal/dispatch"
+	"github.com/pawlhq/pawl/fsm/internal/state"
 	"github.com/pawlhq/pawl/fsm/types"
 )
+
+// The methods in this file serve the scheduler. They cover all namespaces, and return scoped names.
 
 // Ready gives the ready count of every queue that has any, for a scheduler that takes over.
 //
 //go:noinline
 func (v View) Ready() iter.Seq[command.QueueReady] {
-	return func(yield func(command.QueueReady) bool) {
-		for _, q := range StateOf(v).Queues.All() {
-			if r := dispatch.ReadyReport(StateOf(v), q); r.Ready > 0 && !yield(r) {
-				return
+	return inAllNamespaces(v, func(s *state.State, yield func(command.QueueReady) bool) bool {
+		for _, q := range s.Queues.All() {
+			if r := apply.ScopedReady(s, q); r.Ready > 0 && !yield(r) {
+				return false
 			}
 		}
-	}
+		return true
+	})
 }
 
 // Permits gives the free permits of every type that has a limit.
 //
 //go:noinline
 func (v View) Permits() iter.Seq[command.LimitFree] {
-	return func(yield func(command.LimitFree) bool) {
-		for _, t := range StateOf(v).TaskTypes.All() {
-			if p := dispatch.TypePermits(StateOf(v), t.Name); p.Free >= 0 && !yield(p) {
-				return
+	return inAllNamespaces(v, func(s *state.State, yield func(command.LimitFree) bool) bool {
+		for _, t := range s.TaskTypes.All() {
+			if p := apply.ScopedPermits(s, t.Name); p.Free >= 0 && !yield(p) {
+				return false
 			}
 		}
-	}
+		return true
+	})
 }
 
 // PolicyBacklogs returns the queues that have QueueReady.PolicyBacklog set, even if no task can be leased.
 //
 //go:noinline
 func (v View) PolicyBacklogs() iter.Seq[command.QueueReady] {
-	return func(yield func(command.QueueReady) bool) {
-		for _, q := range StateOf(v).Queues.All() {
-			if dispatch.HasPolicyBacklog(StateOf(v), q) && !yield(dispatch.ReadyReport(StateOf(v), q)) {
-				return
+	return inAllNamespaces(v, func(s *state.State, yield func(command.QueueReady) bool) bool {
+		for _, q := range s.Queues.All() {
+			if dispatch.HasPolicyBacklog(s, q) && !yield(apply.ScopedReady(s, q)) {
+				return false
 			}
 		}
-	}
+		return true
+	})
 }
 
 // NextDue is when an entry with work to spend is needed next, for a timer or because executions
@@ -58,26 +64,27 @@ func (v View) NextDue() types.Millis { return apply.NextDue(StateOf(v)) }
 // More reports whether background work is left that an entry should carry on.
 func (v View) More() bool {
 	at := v.NextDue()
-	return StateOf(v).Agenda.Len() > 0 || at != 0 && at <= v.Time()
+	return apply.HasAgenda(StateOf(v)) || at != 0 && at <= v.Time()
 }
 
 // DueHints names queues of the delayed tasks that come due next.
 //
 //go:noinline
 func (v View) DueHints() []command.Queue {
-	return dispatch.DueHints(StateOf(v))
+	return apply.DueHints(StateOf(v))
 }
 
 // DefinitionHints gives what can become ready when each registered version starts.
 //
 //go:noinline
 func (v View) DefinitionHints() iter.Seq[command.DefinitionHint] {
-	return func(yield func(command.DefinitionHint) bool) {
-		for k, d := range StateOf(v).Definitions.All() {
-			p, _ := StateOf(v).Plans.Get(d.Plan)
-			if !yield(deploy.DefinitionHint(StateOf(v), k, p.Compiled.Reach)) {
-				return
+	return inAllNamespaces(v, func(s *state.State, yield func(command.DefinitionHint) bool) bool {
+		for k, d := range s.Definitions.All() {
+			p, _ := s.Plans.Get(d.Plan)
+			if !yield(deploy.DefinitionHint(s, k, p.Compiled.Reach)) {
+				return false
 			}
 		}
-	}
+		return true
+	})
 }

@@ -224,7 +224,7 @@ func prospectsOf(s *state.State, ids []types.TaskID) []prospect {
 func discardEffects(s *state.State) {
 	s.Commit()
 	s.Out.Events, s.Scratch.Soon = s.Out.Events[:0], s.Scratch.Soon[:0]
-	s.Scratch.Limits, s.Scratch.Queues = s.Scratch.Limits[:0], s.Scratch.Queues[:0]
+	s.TouchedLimits, s.TouchedQueues = s.TouchedLimits[:0], s.TouchedQueues[:0]
 }
 
 // overTimeout reports whether a timeout of a task's type has passed.

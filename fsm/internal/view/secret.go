@@ -6,6 +6,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/expr"
 	"github.com/pawlhq/pawl/fsm/internal/admin"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // Secret gives the value of a secret, for whoever uses it at once. open gives it from what is
@@ -36,7 +37,8 @@ func (v View) Secrets() iter.Seq[command.SettingInfo] {
 	}
 }
 
-// Sealed returns the names and encrypted values of all secrets, including the client secrets of identity providers.
+// Sealed returns the names and encrypted values of the namespace's secrets. In the default namespace, they include the
+// client secrets of identity providers.
 //
 //go:noinline
 func (v View) Sealed() iter.Seq2[string, string] {
@@ -47,7 +49,7 @@ func (v View) Sealed() iter.Seq2[string, string] {
 			}
 		}
 		for _, p := range StateOf(v).Providers.All() {
-			if p.ClientSecret != "" && !yield(p.SecretName(), p.ClientSecret) {
+			if p.ClientSecret != "" && v.Namespace() == types.DefaultNamespace && !yield(p.SecretName(), p.ClientSecret) {
 				return
 			}
 		}

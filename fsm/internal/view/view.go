@@ -11,7 +11,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/types"
 )
 
-// View is State as of one index. It is a small value, and any goroutine may read it
+// View is one namespace of State as of one index. It is a small value, and any goroutine may read it
 // without a lock. A View that is kept holds on to the records changed since.
 type View struct{ of any } // a *state.State, or nil; see fsm.Machine
 
@@ -58,7 +58,7 @@ func (v View) At(now types.Millis) View {
 	if v.of == nil || now <= of.Now {
 		return v
 	}
-	s := &state.State{Tables: of.Tables, Scalars: of.Scalars, Log: of.Log, Callbacks: of.Callbacks}
+	s := of.Reader()
 	s.Now = now
 	return View{s}
 }

@@ -22,7 +22,7 @@ func (g *Gate) proposeAdvance(ctx context.Context, c *fsm.Command, report *fsm.A
 		return
 	}
 	v, _ := g.views.Stale()
-	body, last := v.EncodeDeltas(report, func(name string) fsm.Arguments { return g.arguments.get(exec, name) })
+	body, last := v.In(c.Stamp.Namespace).EncodeDeltas(report, func(name string) fsm.Arguments { return g.arguments.get(exec, name) })
 	encoded := *c
 	encoded.Body = body
 	finish := func(out fsm.Outcome, err error) {

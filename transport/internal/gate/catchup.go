@@ -157,6 +157,6 @@ func (g *Gate) LocalRules(ctx context.Context) (*access.Rules, error) {
 	if err := g.AwaitRules(ctx); err != nil && !req.isRoot() {
 		return nil, err
 	}
-	rs := g.current().rules
+	rs := g.stateOf(req).rules
 	return rs, g.recheckAt(ctx, req, rs)
 }

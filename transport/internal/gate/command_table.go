@@ -72,7 +72,7 @@ func commandRequirement(body fsm.Body) (q *requirement, name string) {
 		return &writeDefinition, ""
 	case *fsm.PutSecret, *fsm.DeleteSecret, *fsm.PutVariable, *fsm.DeleteVariable:
 		return &writeSecret, ""
-	case *fsm.SetStay:
+	case *fsm.SetStay, *fsm.CreateNamespace, *fsm.UpdateNamespace, *fsm.DeleteNamespace:
 		return &manageCluster, ""
 	case *fsm.PutAccount, *fsm.DeleteAccount, *fsm.IssueToken, *fsm.RevokeTokens, *fsm.SetTokenStatus, *fsm.PutBinding, *fsm.DeleteBinding:
 		return &manageAccounts, ""

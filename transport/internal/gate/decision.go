@@ -1,6 +1,7 @@
 package gate
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -39,7 +40,7 @@ func (g *Gate) evaluate(req *Request, rs *access.Rules, q *requirement, name str
 	switch {
 	case missing == "":
 		return nil
-	case slices.Contains(q.AnyOf, access.ExecutionStart) && g.coversJob(rs.Patterns(req.caller, access.ExecutionStart), name):
+	case slices.Contains(q.AnyOf, access.ExecutionStart) && g.coversJob(rs, rs.Patterns(req.caller, access.ExecutionStart), name):
 		return nil
 	case !q.applies(rs):
 		g.findings.add(req, noPermission, missing)
@@ -53,7 +54,7 @@ func (g *Gate) evaluate(req *Request, rs *access.Rules, q *requirement, name str
 // checkCall checks everything that a call depends on while it lasts: its credential, the requirement of its
 // operation, and its queues.
 func (g *Gate) checkCall(req *Request, rs *access.Rules) error {
-	if err := g.checkCredential(req, rs); err != nil {
+	if err := cmp.Or(g.checkCredential(req, rs), g.checkNamespace(req)); err != nil {
 		return err
 	}
 	if err := g.evaluate(req, rs, &req.Op.requirement, ""); err != nil {
@@ -78,7 +79,7 @@ func (g *Gate) checkQueues(req *Request, rs *access.Rules, queues []fsm.Queue) e
 // the first denial of a call it catches up once, because another node may have just granted the permission.
 func (g *Gate) decide(ctx context.Context, req *Request, check func(*access.Rules) error) (accessState, error) {
 	for {
-		state := g.current()
+		state := g.stateOf(req)
 		if err := g.recheckAt(ctx, req, state.rules); err != nil {
 			return state, err
 		}
@@ -94,14 +95,15 @@ func (g *Gate) decide(ctx context.Context, req *Request, check func(*access.Rule
 
 // Recheck returns an error if an admitted call may no longer continue.
 func (g *Gate) Recheck(ctx context.Context) error {
-	if !g.HasKey() {
+	req, ok := ctx.Value(requestKey{}).(*Request)
+	if !ok || !g.canBeRevoked(req) {
 		return nil
 	}
-	return g.recheckAt(ctx, RequestOf(ctx), g.current().rules)
+	return g.recheckAt(ctx, req, g.stateOf(req).rules)
 }
 
 // RecheckRequest is Recheck for a known request. It is cheap enough for each message of a stream.
-func (g *Gate) RecheckRequest(req *Request) error { return g.recheckAt(req, req, g.current().rules) }
+func (g *Gate) RecheckRequest(req *Request) error { return g.recheckAt(req, req, g.stateOf(req).rules) }
 
 // recheckAt is Recheck for the given rules. While the rules are unchanged, it only compares a pointer.
 func (g *Gate) recheckAt(ctx context.Context, req *Request, rs *access.Rules) error {
@@ -142,7 +144,7 @@ func (g *Gate) Allows(ctx context.Context, permission access.Permission, name st
 	}
 	// The order matters: rules that are loaded after the first check are usable too.
 	req, usable := RequestOf(ctx), g.isUsable(g.current().rules)
-	rs := g.current().rules
+	rs := g.stateOf(req).rules
 	return req.isRoot() || usable && (!rs.Enforced && !isProtected(permission) || isBound(rs, req.caller, permission, name))
 }
 
@@ -177,7 +179,7 @@ func (g *Gate) RequireResult(ctx context.Context, definition string) error {
 // DependsOnDefinition reports whether RequireResult needs the name of the definition for this caller.
 func (g *Gate) DependsOnDefinition(ctx context.Context) bool {
 	req := RequestOf(ctx)
-	return !req.IsAnonymous() && !g.current().rules.Allows(req.caller, access.ExecutionRead)
+	return !req.IsAnonymous() && !g.stateOf(req).rules.Allows(req.caller, access.ExecutionRead)
 }
 
 // RequireTask refuses a caller that may not read a task. It needs access.ExecutionRead, or access.TaskWork
@@ -223,7 +225,11 @@ func (g *Gate) DeniedProcedures(rs *access.Rules, c *access.Caller) map[string]s
 	denied := map[string]string{}
 	for i := range procedureRows {
 		op := &procedureRows[i]
-		if missing := op.missing(rs, c, ""); missing != "" && op.applies(rs) {
+		own := rs
+		if op.Reach == InCluster {
+			own = rs.In(fsm.DefaultNamespace)
+		}
+		if missing := op.missing(own, c, ""); missing != "" && op.applies(rs) {
 			denied[op.Name] = string(missing)
 		}
 	}
@@ -248,8 +254,8 @@ func (g *Gate) ExplainPermission(rs *access.Rules, c *access.Caller, permission 
 	}
 	roles := slices.Concat(access.BuiltInRoles(), rs.Roles)
 	for _, b := range BindingsOf(rs, c) {
-		grants := slices.ContainsFunc(roles, func(r access.Role) bool { return r.Name == b.Role && slices.Contains(r.Permissions, permission) })
-		matches := name == "" || len(b.Patterns) == 0 || access.MatchAny(b.Patterns, name) || permission == access.ExecutionStart && g.coversJob(b.Patterns, name)
+		grants := isBound(rs, c, permission, "") && slices.ContainsFunc(roles, func(r access.Role) bool { return r.Name == b.Role && slices.Contains(r.Permissions, permission) })
+		matches := name == "" || len(b.Patterns) == 0 || access.MatchAny(b.Patterns, name) || permission == access.ExecutionStart && g.coversJob(rs, b.Patterns, name)
 		if !grants || !matches {
 			continue
 		}
@@ -259,13 +265,16 @@ func (g *Gate) ExplainPermission(rs *access.Rules, c *access.Caller, permission 
 		}
 		return &apiv1.CanResponse{Allowed: true, Reason: reason}
 	}
+	if rs.Namespace.Number != fsm.DefaultNamespace && isBound(rs, c, permission, name) {
+		return &apiv1.CanResponse{Allowed: true, Reason: string(c.Subject) + " has a role on the cluster"}
+	}
 	return refusal
 }
 
 // BindingsOf returns the bindings of a caller's subject and groups.
 func BindingsOf(rs *access.Rules, c *access.Caller) (bindings []access.Binding) {
 	for _, b := range rs.Bindings {
-		if b.Subject == c.Subject || slices.Contains(c.Groups, b.Subject) {
+		if b.Subject == c.Subject.Relative(rs.Namespace.Name) || slices.Contains(c.Groups, b.Subject) {
 			bindings = append(bindings, b)
 		}
 	}

@@ -59,7 +59,7 @@ var otherDenials = fsm.Denial{Subject: "(various)", Operation: "(various)", Reas
 
 // refused counts, logs and audits a refusal for a credential or a permission, and returns err.
 func (g *Gate) refused(req *Request, err error) error {
-	d := fsm.Denial{Subject: req.caller.Subject, Token: req.caller.Token, Source: req.source(), Operation: req.Op.Name}
+	d := fsm.Denial{Subject: req.caller.Subject, Token: req.caller.Token, Source: req.source(), Operation: req.Op.Name, Namespace: req.namespace}
 	var kind denialReason
 	if denied, ok := errors.AsType[*access.DeniedError](err); ok {
 		kind, d.Reason = deniedPermission, "missing permission "+string(denied.Permission)

@@ -65,24 +65,24 @@ func (g *Gate) checkCalls(req *Request, rs *access.Rules, calls []fsm.Call) erro
 // match the step, and no workflow that has the step's name or uses it. The job could bypass that workflow's approvals.
 //
 // A stale View is sufficient. It can only miss a new workflow, and the job was allowed until that registration.
-func (g *Gate) coversJob(patterns []string, name string) bool {
+func (g *Gate) coversJob(rs *access.Rules, patterns []string, name string) bool {
 	step, isJob := strings.CutPrefix(name, access.JobPrefix)
 	return isJob && slices.ContainsFunc(patterns, func(pattern string) bool {
 		if !access.Match(pattern, step) {
 			return false
 		}
 		v, _ := g.views.Stale()
-		return !v.HasWorkflowWith(pattern, step)
+		return !v.In(rs.Namespace.Number).HasWorkflowWith(pattern, step)
 	})
 }
 
 // checkPoll refuses a poll for a function, because functions run only on a Work stream.
-func (g *Gate) checkPoll(spec fsm.SlotSpec) error {
+func (g *Gate) checkPoll(ctx context.Context, spec fsm.SlotSpec) error {
 	for _, q := range spec.Queues {
 		if !spec.Once || !strings.Contains(string(q), ".v") { // most polls need no View
 			continue
 		}
-		v, _ := g.Stale()
+		v, _ := g.Stale(ctx)
 		if rej := v.CheckOrdinaryQueue(q); rej != nil {
 			return rej
 		}

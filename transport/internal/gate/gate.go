@@ -11,6 +11,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
+	"github.com/pawlhq/pawl/fsm/types"
 	"github.com/pawlhq/pawl/internal/keyring"
 	"github.com/pawlhq/pawl/internal/pipeline"
 	"github.com/pawlhq/pawl/transport/internal/wire"
@@ -91,7 +92,7 @@ func (g *Gate) Wait() { g.jobs.Wait() }
 // HasKey reports whether the node has a cluster key. A node without one admits every caller.
 func (g *Gate) HasKey() bool { return g.keys != nil }
 
-// current returns the node's access rules with one atomic load.
+// current returns the node's access rules for the default namespace, with one atomic load.
 func (g *Gate) current() accessState {
 	if !g.HasKey() {
 		return accessState{rules: keylessRules}
@@ -100,8 +101,10 @@ func (g *Gate) current() accessState {
 	return accessState{rules, version, changed}
 }
 
-// CurrentRules returns the node's access rules, which may lag behind those of the leader.
-func (g *Gate) CurrentRules() *access.Rules { return g.current().rules }
+// CurrentRules returns the node's access rules for the namespace of a call. They may lag behind those of the leader.
+func (g *Gate) CurrentRules(ctx context.Context) *access.Rules {
+	return g.stateOf(RequestOf(ctx)).rules
+}
 
 // Now returns cluster time in Unix milliseconds.
 func (g *Gate) Now() int64 { return g.clock.now() }
@@ -110,13 +113,13 @@ func (g *Gate) Now() int64 { return g.clock.now() }
 // read the body.
 func (g *Gate) Admit(req *Request, r *http.Request) error {
 	if req.Op.Public && !req.Op.Identifies {
-		return nil
+		return g.selectNamespace(req)
 	}
 	if err := g.identifyRequest(req, r); err != nil && !req.Op.Public {
 		return g.refused(req, err)
 	}
-	if req.Op.Public {
-		return nil
+	if err := g.selectNamespace(req); err != nil || req.Op.Public {
+		return err
 	}
 	state, err := g.decide(req, req, func(rs *access.Rules) error { return g.checkCall(req, rs) })
 	if err != nil {
@@ -152,9 +155,20 @@ func (g *Gate) AtLeast(ctx context.Context, p fsm.Position) (fsm.View, error) {
 	return g.released(ctx, v)
 }
 
-// Stale implements Views without any check. It is for the node's own decisions and for cluster status,
+// Stale returns the node's own View of the call's namespace without any check. It is for the node's own decisions and for cluster status,
 // which must work without a leader. Data for a caller must come from another method.
-func (g *Gate) Stale() (fsm.View, time.Duration) { return g.views.Stale() }
+func (g *Gate) Stale(ctx context.Context) (fsm.View, time.Duration) {
+	v, age := g.views.Stale()
+	return v.In(NamespaceOf(ctx)), age
+}
+
+// StateVersion returns the State version of this node, or 0 if it has applied no entry.
+func (g *Gate) StateVersion() fsm.Version {
+	if v, _ := g.views.Stale(); v.Index() > 0 {
+		return v.Version()
+	}
+	return 0
+}
 
 // RecentView returns the node's own View for a read of data. It fails if the call may no longer continue, or if
 // the node may have missed revocations for more than MaxStaleness.
@@ -168,13 +182,13 @@ func (g *Gate) RecentView(ctx context.Context) (fsm.View, error) {
 	return g.released(ctx, v)
 }
 
-// released returns v if the call may still continue. A node publishes new rules before any View that
+// released returns the call's namespace of v, if the call may still continue. A node publishes new rules before any View that
 // includes their entry, so the check covers all of v.
 func (g *Gate) released(ctx context.Context, v fsm.View) (fsm.View, error) {
 	if err := g.Recheck(ctx); err != nil {
 		return fsm.View{}, err
 	}
-	return v, nil
+	return v.In(NamespaceOf(ctx)), nil
 }
 
 // Park implements Parking. The caller needs access.TaskWork for every queue, for as long as the call lasts.
@@ -186,16 +200,23 @@ func (g *Gate) Park(ctx context.Context, spec fsm.SlotSpec) (fsm.StreamID, <-cha
 		}
 		// The rules may have changed in between, and a concurrent check would not have seen the queues.
 		req.queues.Store(&queues)
-		if err := g.revalidate(ctx, req, g.current().rules); err != nil {
+		if err := g.revalidate(ctx, req, g.stateOf(req).rules); err != nil {
 			return 0, nil, err
 		}
 		if !req.IsAnonymous() {
 			spec.Owner = string(req.caller.Subject)
 		}
 	}
-	if err := g.checkPoll(spec); err != nil {
+	if err := g.checkPoll(ctx, spec); err != nil {
 		return 0, nil, err
 	}
+	for _, q := range spec.Queues {
+		if _, plain := types.Unscope(q); plain != q { // A REST path can have any byte.
+			return 0, nil, wire.BadField("queues", "must be valid UTF-8")
+		}
+	}
+	n := NamespaceOf(ctx)
+	spec.Queues, spec.Owner = types.ScopeAll(n, spec.Queues), types.Scope(n, spec.Owner)
 	return g.parking.Park(ctx, spec)
 }
 
@@ -208,9 +229,9 @@ func (g *Gate) Suspend(stream fsm.StreamID, seen time.Time) { g.parking.Suspend(
 // Resume implements Parking.
 func (g *Gate) Resume(stream fsm.StreamID) { g.parking.Resume(stream) }
 
-// SetCondition implements Parking.
-func (g *Gate) SetCondition(stream fsm.StreamID, blocked []fsm.Queue, since time.Time, overdue int) {
-	g.parking.SetCondition(stream, blocked, since, overdue)
+// SetCondition is Parking.SetCondition for the queues of the call's namespace.
+func (g *Gate) SetCondition(ctx context.Context, stream fsm.StreamID, blocked []fsm.Queue, since time.Time, overdue int) {
+	g.parking.SetCondition(stream, types.ScopeAll(NamespaceOf(ctx), blocked), since, overdue)
 }
 
 // Undelivered implements Parking.

@@ -14,7 +14,8 @@ import (
 // exactly one operation, and only the handler of that operation serves it.
 type Operation struct {
 	// Name is the procedure of an RPC, "METHOD /api/path" for a REST route, or the pattern of a mount.
-	Name string
+	Name  string
+	Reach Reach
 	requirement
 	Limits
 
@@ -24,6 +25,17 @@ type Operation struct {
 	Stream  bool // the response is a stream
 	Duplex  bool // the request is a stream too
 }
+
+// Reach declares whether an operation concerns one namespace or the cluster.
+type Reach uint8
+
+// The values of Reach.
+const (
+	// InNamespace gets the Views, the access rules and the stamp of the request's namespace.
+	InNamespace Reach = 1 + iota
+	// InCluster ignores the request's namespace, and gets those of the default one.
+	InCluster
+)
 
 // requirement states which callers may use an operation or propose a command.
 type requirement struct {

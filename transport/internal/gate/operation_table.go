@@ -73,7 +73,7 @@ const (
 )
 
 // Unrouted is the operation of a request that matches no route.
-var Unrouted = Operation{Name: "unknown", requirement: public, Limits: unaryCall}
+var Unrouted = Operation{Name: "unknown", Reach: InCluster, requirement: public, Limits: unaryCall}
 
 // Operations returns a new copy of the table.
 func Operations() []Operation {
@@ -81,45 +81,56 @@ func Operations() []Operation {
 		taskOperations(), clusterOperations(), accessOperations(), buildOperations())
 }
 
-func rows(q requirement, l Limits, names ...string) (list []Operation) {
+// scoped returns rows for operations in the request's namespace.
+func scoped(q requirement, l Limits, names ...string) []Operation {
+	return rows(InNamespace, q, l, names)
+}
+
+// global returns rows for operations on the cluster. Only a binding in the default namespace gives their permissions.
+func global(q requirement, l Limits, names ...string) []Operation {
+	return rows(InCluster, q, l, names)
+}
+
+func rows(reach Reach, q requirement, l Limits, names []string) (list []Operation) {
 	for _, name := range names {
-		list = append(list, Operation{Name: name, requirement: q, Limits: l})
+		list = append(list, Operation{Name: name, Reach: reach, requirement: q, Limits: l})
 	}
 	return list
 }
 
 func publicOperations() []Operation {
 	return slices.Concat(
-		rows(public, unaryCall,
+		global(public, unaryCall,
 			ConsoleFiles, "GET /docs/", "/dev/state", "GET /dev/state", "GET /livez", "/grpc.health.v1.Health/Check",
 			"/grpc.health.v1.Health/Watch", rpc.AccessServiceGetLoginOptionsProcedure),
-		rows(public, restCall,
+		global(public, restCall,
 			"GET /api/actuator/health", "GET /api/actuator/info", "GET /api/version", "GET /api/api-docs", "GET /api/swagger-ui",
 			"GET /api/swagger-ui/{page...}"),
-		rows(probe, unaryCall, "GET /readyz"),
-		rows(probe, restCall, "GET /api/health"),
-		rows(public, loginCall, "GET /auth/login/{provider}", "GET /auth/callback", "POST /auth/session", "POST /auth/exchange"),
-		rows(public, restLogin, "POST /api/token"),
+		global(probe, unaryCall, "GET /readyz"),
+		global(probe, restCall, "GET /api/health"),
+		global(public, loginCall, "GET /auth/login/{provider}", "GET /auth/callback", "POST /auth/session", "POST /auth/exchange"),
+		global(public, restLogin, "POST /api/token"),
 		// The webhook's secret authenticates a delivery.
-		rows(public, unaryCall, "POST /webhooks/{name}", "POST /webhook/{name}", "POST /api/webhook/{name}"),
-		rows(public, unaryCall, CallbackPostRoute, CallbackGetRoute),
-		rows(public, unaryCall, MCPStreamRoute, ResourceMetadataRoute),
+		scoped(public, unaryCall, "POST /webhooks/{name}", "POST /webhook/{name}", "POST /api/webhook/{name}"),
+		// The task in the URL determines the namespace.
+		global(public, unaryCall, CallbackPostRoute, CallbackGetRoute),
+		global(public, unaryCall, MCPStreamRoute, ResourceMetadataRoute),
 	)
 }
 
 func buildOperations() []Operation {
 	return slices.Concat(
-		rows(needs(access.ExecutionRead), unaryCall, rpc.BuildServiceListExecutionsProcedure),
-		rows(needs(access.ExecutionOperate).and(access.ExecutionRead), waitCall, rpc.BuildServiceReplayProcedure),
-		rows(registerFunction, unaryCall, rpc.BuildServiceRegisterProcedure),
-		rows(needs(access.DefinitionRead), unaryCall, rpc.BuildServiceListProcedure, rpc.BuildServiceGetProcedure),
-		rows(needs(access.DefinitionWrite), unaryCall, rpc.BuildServiceDeleteProcedure),
+		scoped(needs(access.ExecutionRead), unaryCall, rpc.BuildServiceListExecutionsProcedure),
+		scoped(needs(access.ExecutionOperate).and(access.ExecutionRead), waitCall, rpc.BuildServiceReplayProcedure),
+		scoped(registerFunction, unaryCall, rpc.BuildServiceRegisterProcedure),
+		scoped(needs(access.DefinitionRead), unaryCall, rpc.BuildServiceListProcedure, rpc.BuildServiceGetProcedure),
+		scoped(needs(access.DefinitionWrite), unaryCall, rpc.BuildServiceDeleteProcedure),
 	)
 }
 
 func definitionOperations() []Operation {
 	return slices.Concat(
-		rows(needs(access.DefinitionRead), unaryCall,
+		scoped(needs(access.DefinitionRead), unaryCall,
 			rpc.DefinitionServiceValidateProcedure, rpc.DefinitionServiceGetProcedure, rpc.DefinitionServiceListProcedure,
 			rpc.DefinitionServiceGetTaskTypeProcedure, rpc.DefinitionServiceListTaskTypesProcedure, rpc.EventServiceGetHandlerProcedure,
 			rpc.EventServiceListHandlersProcedure, rpc.EventServiceListWebhooksProcedure, rpc.IntegrationServiceGetProcedure,
@@ -129,7 +140,7 @@ func definitionOperations() []Operation {
 			rpc.SchemaServiceGetProcedure, rpc.SchemaServiceListProcedure, rpc.SchemaServiceCheckProcedure,
 			rpc.SettingServiceListSecretsProcedure, rpc.SettingServiceListVariablesProcedure, rpc.WorkerServiceListProcedure,
 			rpc.DefinitionServiceHistoryProcedure, rpc.PolicyServiceListProcedure, rpc.PolicyServiceGetProcedure),
-		rows(needs(access.DefinitionRead), restCall,
+		scoped(needs(access.DefinitionRead), restCall,
 			"POST /api/metadata/workflow/validate", "GET /api/metadata/workflow", "GET /api/metadata/workflow/latest-versions",
 			"GET /api/metadata/workflow/names", "GET /api/metadata/workflow/names-and-versions",
 			"GET /api/metadata/workflow/{name}/versions", "GET /api/metadata/workflow/{name}",
@@ -144,8 +155,8 @@ func definitionOperations() []Operation {
 			"GET /api/environment", "GET /api/environment/{key}", "GET /api/tasks/queue/all", "GET /api/tasks/queue/all/verbose",
 			"GET /api/tasks/queue/size", "GET /api/tasks/queue/sizes", "GET /api/tasks/queue/polldata",
 			"GET /api/tasks/queue/polldata/all", "GET /api/queue", "GET /api/queue/size"),
-		rows(needs(access.DefinitionWrite), wakerCall, rpc.BuildServicePromoteProcedure, rpc.BuildServiceSetWakerProcedure),
-		rows(needs(access.DefinitionWrite), unaryCall,
+		scoped(needs(access.DefinitionWrite), wakerCall, rpc.BuildServicePromoteProcedure, rpc.BuildServiceSetWakerProcedure),
+		scoped(needs(access.DefinitionWrite), unaryCall,
 			rpc.DefinitionServiceApplyProcedure, rpc.DefinitionServiceTestProcedure, rpc.DefinitionServiceDeleteProcedure,
 			rpc.DefinitionServiceDeleteTaskTypeProcedure, rpc.EventServicePutHandlerProcedure, rpc.EventServiceDeleteHandlerProcedure,
 			rpc.EventServicePutWebhookProcedure, rpc.EventServiceDeleteWebhookProcedure, rpc.IntegrationServicePutProcedure,
@@ -153,7 +164,7 @@ func definitionOperations() []Operation {
 			rpc.ListenerServiceDeleteProcedure, rpc.ListenerServiceDropProcedure, rpc.ScheduleServicePutProcedure,
 			rpc.ScheduleServiceDeleteProcedure, rpc.SchemaServicePutProcedure, rpc.SchemaServiceDeleteProcedure,
 			rpc.DefinitionServiceRollbackProcedure, rpc.PolicyServiceDeleteProcedure),
-		rows(needs(access.DefinitionWrite), restCall,
+		scoped(needs(access.DefinitionWrite), restCall,
 			"POST /api/metadata/workflow", "PUT /api/metadata/workflow", "DELETE /api/metadata/workflow/{name}/{version}",
 			"PUT /api/metadata/workflow/{name}/rate-limit", "DELETE /api/metadata/workflow/{name}/rate-limit",
 			"POST /api/metadata/taskdefs", "PUT /api/metadata/taskdefs", "DELETE /api/metadata/taskdefs/{taskType}",
@@ -165,56 +176,56 @@ func definitionOperations() []Operation {
 			"DELETE /api/scheduler/schedules/{name}", "POST /api/event", "PUT /api/event", "DELETE /api/event/{event...}",
 			"POST /api/schema", "DELETE /api/schema/{name}", "DELETE /api/schema/{name}/{version}", "POST /api/workflow/test"),
 		// These routes also store or delete the webhook's secret.
-		rows(needs(access.DefinitionWrite).and(access.SecretWrite), restCall,
+		scoped(needs(access.DefinitionWrite).and(access.SecretWrite), restCall,
 			"POST /api/metadata/webhook", "PUT /api/metadata/webhook/{id}", "DELETE /api/metadata/webhook/{id}"),
-		rows(needs(access.SecretWrite), unaryCall,
+		scoped(needs(access.SecretWrite), unaryCall,
 			rpc.SettingServicePutSecretProcedure, rpc.SettingServiceDeleteSecretProcedure, rpc.SettingServicePutVariableProcedure,
 			rpc.SettingServiceDeleteVariableProcedure),
-		rows(needs(access.SecretWrite), restCall, "PUT /api/secrets/{key}", "DELETE /api/secrets/{key}", "PUT /api/environment/{key}"),
+		scoped(needs(access.SecretWrite), restCall, "PUT /api/secrets/{key}", "DELETE /api/secrets/{key}", "PUT /api/environment/{key}"),
 		// The response has the deleted value.
-		rows(needs(access.SecretWrite).and(access.DefinitionRead), restCall, "DELETE /api/environment/{key}"),
+		scoped(needs(access.SecretWrite).and(access.DefinitionRead), restCall, "DELETE /api/environment/{key}"),
 	)
 }
 
 func executionOperations() []Operation {
 	return slices.Concat(
-		rows(needs(access.ExecutionRead), unaryCall,
+		scoped(needs(access.ExecutionRead), unaryCall,
 			rpc.ExecutionServiceGetProcedure, rpc.ExecutionServiceFindProcedure, rpc.ExecutionServiceListProcedure, rpc.ExecutionServiceExplainProcedure,
 			rpc.ExecutionServiceInspectProcedure, rpc.TaskServiceListProcedure, rpc.HumanServiceListProcedure,
 			rpc.EventServiceListHandledProcedure, rpc.ScheduleServiceRunsProcedure, rpc.FunctionServiceCallsProcedure,
 			rpc.PolicyServiceListKeysProcedure, rpc.EntityServiceTypesProcedure, rpc.EntityServiceGetProcedure, rpc.EntityServiceListProcedure),
-		rows(needs(access.ExecutionRead), serverStream, rpc.ExecutionServiceWatchProcedure, rpc.ExecutionServiceExportProcedure,
+		scoped(needs(access.ExecutionRead), serverStream, rpc.ExecutionServiceWatchProcedure, rpc.ExecutionServiceExportProcedure,
 			rpc.ExecutionServiceStreamProcedure, StreamEventsRoute, RecordingRoute),
-		rows(needs(access.ExecutionRead), restCall,
+		scoped(needs(access.ExecutionRead), restCall,
 			"GET /api/workflow/{workflowId}", "GET /api/workflow/{workflowId}/status", "GET /api/workflow/{workflowId}/tasks",
 			"GET /api/workflow/running/{name}", "GET /api/workflow/{name}/correlated/{correlationId}",
 			"POST /api/workflow/{name}/correlated", "POST /api/workflow/correlated/batch", "GET /api/workflow/search",
 			"GET /api/workflow/search-v2", "GET /api/workflow/search-by-tasks", "GET /api/workflow/search-by-tasks-v2",
 			"GET /api/tasks/search", "GET /api/tasks/search-v2", "GET /api/admin/task/{taskType}", "GET /api/scheduler/search/executions",
 			"GET /api/event/execution", "GET /api/event/execution/{name}", "GET /api/event/message", "GET /api/event/message/{event...}"),
-		rows(needs(access.ExecutionStart), startCall, rpc.ExecutionServiceStartProcedure),
-		rows(needs(access.ExecutionStart), startAndWait, rpc.ExecutionServiceStartAndWaitProcedure, CallRoute),
-		rows(needs(access.ExecutionStart), waitCall, MCPRoute),
-		rows(needs(access.ExecutionStart, access.ExecutionRead), sessionStream, rpc.ExecutionServiceSessionProcedure),
-		rows(needs(access.ExecutionRead, access.ExecutionStart), waitCall, rpc.ExecutionServiceWaitProcedure, CallResultRoute),
-		rows(needs(access.ExecutionStart), restCall,
+		scoped(needs(access.ExecutionStart), startCall, rpc.ExecutionServiceStartProcedure),
+		scoped(needs(access.ExecutionStart), startAndWait, rpc.ExecutionServiceStartAndWaitProcedure, CallRoute),
+		scoped(needs(access.ExecutionStart), waitCall, MCPRoute),
+		scoped(needs(access.ExecutionStart, access.ExecutionRead), sessionStream, rpc.ExecutionServiceSessionProcedure),
+		scoped(needs(access.ExecutionRead, access.ExecutionStart), waitCall, rpc.ExecutionServiceWaitProcedure, CallResultRoute),
+		scoped(needs(access.ExecutionStart), restCall,
 			"POST /api/workflow", "POST /api/workflow/{name}", "POST /api/workflow/start/{name}/{version}"),
-		rows(needs(access.ExecutionStart), restWait,
+		scoped(needs(access.ExecutionStart), restWait,
 			"POST /api/workflow/execute/{name}/{version}", "POST /api/workflow/execute/{name}", "GET /api/workflow/execute/{name}"),
-		rows(needs(access.EventPublish), unaryCall, rpc.EventServicePublishProcedure),
-		rows(needs(access.EventPublish), restCall, "POST /api/event/handleIncomingEvent"),
-		rows(needs(access.ExecutionSignal), unaryCall, rpc.ExecutionServiceSignalProcedure, rpc.ExecutionServicePushMessageProcedure),
-		rows(needs(access.ExecutionSignal), restCall,
+		scoped(needs(access.EventPublish), unaryCall, rpc.EventServicePublishProcedure),
+		scoped(needs(access.EventPublish), restCall, "POST /api/event/handleIncomingEvent"),
+		scoped(needs(access.ExecutionSignal), unaryCall, rpc.ExecutionServiceSignalProcedure, rpc.ExecutionServicePushMessageProcedure),
+		scoped(needs(access.ExecutionSignal), restCall,
 			"POST /api/tasks/{workflowId}/{status}/signal", "POST /api/workflow/{workflowId}/messages"),
-		rows(needs(access.ExecutionSignal).and(access.ExecutionRead), restWait, "POST /api/tasks/{workflowId}/{status}/signal/sync"),
-		rows(needs(access.ExecutionSignal, access.ExecutionOperate).and(access.ExecutionRead), restWait,
+		scoped(needs(access.ExecutionSignal).and(access.ExecutionRead), restWait, "POST /api/tasks/{workflowId}/{status}/signal/sync"),
+		scoped(needs(access.ExecutionSignal, access.ExecutionOperate).and(access.ExecutionRead), restWait,
 			"POST /api/workflow/{workflowId}/state"),
 	)
 }
 
 func repairOperations() []Operation {
 	return slices.Concat(
-		rows(needs(access.ExecutionOperate), unaryCall,
+		scoped(needs(access.ExecutionOperate), unaryCall,
 			rpc.ExecutionServicePauseProcedure, rpc.ExecutionServiceResumeProcedure, rpc.ExecutionServiceTerminateProcedure,
 			rpc.ExecutionServiceRestartProcedure, rpc.ExecutionServiceRetryProcedure, rpc.ExecutionServiceRerunProcedure,
 			rpc.ExecutionServiceSkipProcedure, rpc.ExecutionServiceJumpProcedure, rpc.ExecutionServiceUpgradeProcedure, rpc.TaskServiceResolveParkedProcedure,
@@ -224,7 +235,7 @@ func repairOperations() []Operation {
 			rpc.ScheduleServiceRunProcedure, rpc.ExecutionServiceCancelProcedure, rpc.ExecutionServiceCompensateProcedure, rpc.PolicyServiceOpenProcedure,
 			rpc.ExecutionServiceResolveCompensationsProcedure, rpc.ExecutionServiceResolveProcedure,
 			rpc.PolicyServiceCloseProcedure, rpc.EntityServiceSetProcedure),
-		rows(needs(access.ExecutionOperate), restCall,
+		scoped(needs(access.ExecutionOperate), restCall,
 			"PUT /api/workflow/{workflowId}/pause", "PUT /api/workflow/{workflowId}/resume", "POST /api/workflow/{workflowId}/restart",
 			"POST /api/workflow/{workflowId}/retry", "POST /api/workflow/{workflowId}/rerun", "DELETE /api/workflow/{workflowId}",
 			"PUT /api/workflow/{workflowId}/skiptask/{taskReferenceName}", "POST /api/workflow/{workflowId}/jump/{taskReferenceName}",
@@ -235,15 +246,16 @@ func repairOperations() []Operation {
 			"POST /api/tasks/queue/requeue/{taskType}", "PUT /api/scheduler/schedules/{name}/pause",
 			"GET /api/scheduler/schedules/{name}/pause", "PUT /api/scheduler/schedules/{name}/resume",
 			"GET /api/scheduler/schedules/{name}/resume"),
-		rows(needs(access.ExecutionOperate), restWait,
+		scoped(needs(access.ExecutionOperate), restWait,
 			"PUT /api/scheduler/bulk/pause", "PUT /api/scheduler/bulk/resume", "GET /api/scheduler/admin/pause",
 			"GET /api/scheduler/admin/resume"),
-		rows(needs(access.ExecutionOperate).and(access.ExecutionRead), restCall, "POST /api/workflow/{workflowId}/variables"),
-		rows(needs(access.ExecutionOperate, access.ExecutionDelete), unaryCall, rpc.ExecutionServiceBulkProcedure),
-		rows(needs(access.ExecutionDelete), unaryCall,
+		scoped(needs(access.ExecutionOperate).and(access.ExecutionRead), restCall, "POST /api/workflow/{workflowId}/variables"),
+		scoped(needs(access.ExecutionOperate, access.ExecutionDelete), unaryCall, rpc.ExecutionServiceBulkProcedure),
+		scoped(needs(access.ExecutionDelete), unaryCall,
 			rpc.ExecutionServiceDeleteProcedure, rpc.RetentionServiceSetProcedure, rpc.RetentionServiceRemoveProcedure, rpc.EntityServiceDeleteProcedure),
-		rows(needs(access.ExecutionDelete), waitCall, rpc.ExecutionServiceDeleteTreeProcedure, rpc.RetentionServiceEraseProcedure),
-		rows(needs(access.ExecutionDelete), restCall,
+		scoped(needs(access.ExecutionDelete), waitCall, rpc.ExecutionServiceDeleteTreeProcedure),
+		global(needs(access.ExecutionDelete), waitCall, rpc.RetentionServiceEraseProcedure),
+		scoped(needs(access.ExecutionDelete), restCall,
 			"DELETE /api/workflow/{workflowId}/remove", "DELETE /api/workflow/{workflowId}/terminate-remove",
 			"DELETE /api/workflow/bulk/remove", "POST /api/workflow/bulk/delete", "DELETE /api/workflow/bulk/terminate-remove"),
 	)
@@ -251,23 +263,23 @@ func repairOperations() []Operation {
 
 func taskOperations() []Operation {
 	return slices.Concat(
-		rows(needs(access.TaskWork), workerStream, rpc.WorkerServiceWorkProcedure),
-		rows(needs(access.TaskWork), extendCall, rpc.TaskServiceAppendChunksProcedure, rpc.TaskServiceCheckpointProcedure, rpc.TaskServiceAppendLogsProcedure,
+		scoped(needs(access.TaskWork), workerStream, rpc.WorkerServiceWorkProcedure),
+		scoped(needs(access.TaskWork), extendCall, rpc.TaskServiceAppendChunksProcedure, rpc.TaskServiceCheckpointProcedure, rpc.TaskServiceAppendLogsProcedure,
 			rpc.TaskServiceIssueCallbackProcedure),
-		rows(registerFunction, unaryCall, rpc.FunctionServiceRegisterProcedure, rpc.FunctionServiceRegisterStepsProcedure),
-		rows(needs(access.TaskWork), waitCall, rpc.TaskServicePollProcedure),
-		rows(needs(access.TaskWork), restCall, "GET /api/tasks/poll/batch/{taskType}", "GET /api/tasks/poll/{taskType}"),
-		rows(needs(access.TaskWork), restReport, "POST /api/tasks/{taskId}/ack", "GET /api/tasks/queue/{taskType}/{taskId}"),
-		rows(needs(access.ExecutionRead, access.TaskWork), unaryCall, rpc.TaskServiceGetProcedure, rpc.TaskServiceLogsProcedure),
-		rows(needs(access.ExecutionRead, access.TaskWork), restCall, "GET /api/tasks/{taskId}", "GET /api/tasks/{taskId}/log"),
-		rows(needs(access.TaskWork, access.ExecutionOperate), reportCall, rpc.TaskServiceCompleteProcedure, rpc.TaskServiceFailProcedure),
-		rows(needs(access.TaskWork, access.ExecutionOperate), extendCall, rpc.TaskServiceExtendProcedure),
-		rows(needs(access.TaskWork, access.ExecutionSignal, access.ExecutionOperate), reportCall, rpc.TaskServiceUpdateProcedure),
-		rows(needs(access.TaskWork, access.ExecutionSignal, access.ExecutionOperate), restReport,
+		scoped(registerFunction, unaryCall, rpc.FunctionServiceRegisterProcedure, rpc.FunctionServiceRegisterStepsProcedure),
+		scoped(needs(access.TaskWork), waitCall, rpc.TaskServicePollProcedure),
+		scoped(needs(access.TaskWork), restCall, "GET /api/tasks/poll/batch/{taskType}", "GET /api/tasks/poll/{taskType}"),
+		scoped(needs(access.TaskWork), restReport, "POST /api/tasks/{taskId}/ack", "GET /api/tasks/queue/{taskType}/{taskId}"),
+		scoped(needs(access.ExecutionRead, access.TaskWork), unaryCall, rpc.TaskServiceGetProcedure, rpc.TaskServiceLogsProcedure),
+		scoped(needs(access.ExecutionRead, access.TaskWork), restCall, "GET /api/tasks/{taskId}", "GET /api/tasks/{taskId}/log"),
+		scoped(needs(access.TaskWork, access.ExecutionOperate), reportCall, rpc.TaskServiceCompleteProcedure, rpc.TaskServiceFailProcedure),
+		scoped(needs(access.TaskWork, access.ExecutionOperate), extendCall, rpc.TaskServiceExtendProcedure),
+		scoped(needs(access.TaskWork, access.ExecutionSignal, access.ExecutionOperate), reportCall, rpc.TaskServiceUpdateProcedure),
+		scoped(needs(access.TaskWork, access.ExecutionSignal, access.ExecutionOperate), restReport,
 			"POST /api/tasks", "POST /api/tasks/update-v2", "POST /api/tasks/{taskId}/log",
 			"POST /api/tasks/{workflowId}/{taskRefName}/{status}", "POST /api/queue/update/{workflowId}/{taskRefName}/{status}",
 			"POST /api/queue/update/{workflowId}/task/{taskId}/{status}"),
-		rows(needs(access.TaskWork, access.ExecutionSignal, access.ExecutionOperate).and(access.ExecutionRead), restReport,
+		scoped(needs(access.TaskWork, access.ExecutionSignal, access.ExecutionOperate).and(access.ExecutionRead), restReport,
 			"POST /api/tasks/{workflowId}/{taskRefName}/{status}/sync"),
 	)
 }
@@ -275,41 +287,45 @@ func taskOperations() []Operation {
 func clusterOperations() []Operation {
 	return slices.Concat(
 		// Clients need the addresses in Status to connect. The other fields need access.ClusterRead.
-		rows(anyCredential, unaryCall, rpc.ClusterServiceStatusProcedure),
-		rows(needs(access.ClusterRead), unaryCall, rpc.ClusterServiceActivityProcedure),
-		rows(needs(access.ClusterRead), restCall, "GET /api/metrics", "GET /api/actuator/prometheus", "GET /api/admin/config"),
-		rows(needs(access.ClusterAdmin), unaryCall,
+		global(anyCredential, unaryCall, rpc.ClusterServiceStatusProcedure),
+		scoped(needs(access.ClusterRead), unaryCall, rpc.ClusterServiceActivityProcedure),
+		global(anyCredential, unaryCall, rpc.NamespaceServiceListProcedure),
+		global(needs(access.ClusterAdmin), unaryCall,
+			rpc.NamespaceServiceCreateProcedure, rpc.NamespaceServiceUpdateProcedure, rpc.NamespaceServiceDeleteProcedure),
+		global(needs(access.ClusterRead), restCall, "GET /api/metrics", "GET /api/actuator/prometheus", "GET /api/admin/config"),
+		global(needs(access.ClusterAdmin), unaryCall,
 			rpc.ClusterServiceTransferProcedure, rpc.ClusterServiceCreateTokenProcedure, rpc.ClusterServiceChangeMemberProcedure,
 			rpc.ClusterServiceResizeProcedure, rpc.ClusterServiceAcceptHistoryLossProcedure, rpc.RetentionServiceSetMemoryProcedure),
-		rows(needs(access.ClusterAdmin), refillCall, rpc.ClusterServiceRefillHistoryProcedure),
-		rows(needs(access.ClusterAdmin), backupStream, rpc.ClusterServiceBackupProcedure),
-		rows(needs(access.ClusterAdmin), waitCall, KillLeaderRoute),
-		rows(needs(access.ClusterAdmin), profileCall, "GET /debug/settings", "GET /debug/profiles/{name}"),
+		global(needs(access.ClusterAdmin), refillCall, rpc.ClusterServiceRefillHistoryProcedure),
+		global(needs(access.ClusterAdmin), backupStream, rpc.ClusterServiceBackupProcedure),
+		global(needs(access.ClusterAdmin), waitCall, KillLeaderRoute),
+		global(needs(access.ClusterAdmin), profileCall, "GET /debug/settings", "GET /debug/profiles/{name}"),
 	)
 }
 
 func accessOperations() []Operation {
 	return slices.Concat(
-		rows(anyCredential, unaryCall, rpc.AccessServiceWhoAmIProcedure, rpc.AccessServiceLogoutProcedure, rpc.AccessServiceCanProcedure,
-			rpc.FunctionServiceFeaturesProcedure),
-		rows(anyCredential, restCall, "GET /api/token/userInfo"),
-		rows(managing(access.AccessManage), unaryCall,
+		scoped(anyCredential, unaryCall, rpc.AccessServiceWhoAmIProcedure, rpc.AccessServiceCanProcedure, rpc.FunctionServiceFeaturesProcedure),
+		global(anyCredential, unaryCall, rpc.AccessServiceLogoutProcedure),
+		scoped(anyCredential, restCall, "GET /api/token/userInfo"),
+		scoped(managing(access.AccessManage), unaryCall,
 			rpc.AccessServicePutAccountProcedure, rpc.AccessServiceListAccountsProcedure, rpc.AccessServiceDeleteAccountProcedure,
 			rpc.AccessServiceIssueTokenProcedure, rpc.AccessServiceListTokensProcedure, rpc.AccessServiceRevokeTokenProcedure,
 			rpc.AccessServicePutBindingProcedure, rpc.AccessServiceListBindingsProcedure, rpc.AccessServiceDeleteBindingProcedure),
-		rows(managing(access.AccessManage), restCall,
+		scoped(managing(access.AccessManage), restCall,
 			"GET /api/applications", "POST /api/applications", "GET /api/applications/{id}", "PUT /api/applications/{id}",
 			"DELETE /api/applications/{id}", "GET /api/applications/{id}/tags", "PUT /api/applications/{id}/tags",
 			"DELETE /api/applications/{id}/tags", "GET /api/applications/{id}/accessKeys", "POST /api/applications/{id}/accessKeys",
 			"DELETE /api/applications/{id}/accessKeys/{keyId}", "POST /api/applications/{id}/accessKeys/{keyId}/status",
 			"GET /api/applications/key/{keyId}", "POST /api/applications/{id}/roles/{role}", "DELETE /api/applications/{id}/roles/{role}",
 			"POST /api/auth/authorization", "DELETE /api/auth/authorization", "GET /api/auth/authorization/{type}/{id}"),
-		rows(managing(access.AccessManage, access.ClusterAdmin), unaryCall,
-			rpc.AccessServiceListRolesProcedure, rpc.AccessServiceReportProcedure, rpc.ProviderServiceListProcedure),
-		rows(managing(access.ClusterAdmin), unaryCall,
+		scoped(managing(access.AccessManage, access.ClusterAdmin), unaryCall, rpc.AccessServiceListRolesProcedure),
+		global(managing(access.AccessManage, access.ClusterAdmin), unaryCall, rpc.AccessServiceReportProcedure, rpc.ProviderServiceListProcedure),
+		global(managing(access.ClusterAdmin), unaryCall,
 			rpc.AccessServicePutRoleProcedure, rpc.AccessServiceDeleteRoleProcedure, rpc.AccessServiceSetModeProcedure,
 			rpc.ProviderServicePutProcedure, rpc.ProviderServiceDeleteProcedure, rpc.AuditServiceSetSinkProcedure),
-		rows(managing(access.AuditRead), unaryCall, rpc.AuditServiceListProcedure, rpc.AuditServiceStatusProcedure),
+		scoped(managing(access.AuditRead), unaryCall, rpc.AuditServiceListProcedure),
+		global(managing(access.AuditRead), unaryCall, rpc.AuditServiceStatusProcedure),
 	)
 }
 

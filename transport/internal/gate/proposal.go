@@ -48,6 +48,7 @@ func ValidateBody(body fsm.Body) error { return fsm.Validate(Proposal{Body: body
 // Command authorises a proposal for the caller, and returns its stamped and validated command.
 func (g *Gate) Command(ctx context.Context, p Proposal) (*fsm.Command, error) {
 	c := p.unstamped()
+	c.Stamp.Namespace = NamespaceOf(ctx)
 	c.Caller = g.traceCaller(ctx, p)
 	if !p.Internal {
 		req := RequestOf(ctx)
@@ -90,7 +91,7 @@ func (g *Gate) applyStamp(req *Request, state accessState, c *fsm.Command) {
 	if !g.HasKey() || state.version < fsm.AccessControl {
 		return
 	}
-	c.Stamp = fsm.AccessStamp{RulesAt: state.rules.Revision, Credential: req.caller.Token}
+	c.Stamp = fsm.AccessStamp{Namespace: req.namespace, RulesAt: state.rules.Revision, Credential: req.caller.Token}
 	if state.rules.Enforced && fsm.IsWorkerReport(c.Body) {
 		c.Stamp.Queues = req.taskPatterns(state.rules)
 	}
@@ -189,10 +190,10 @@ func (g *Gate) convertStampRejection(ctx context.Context, out fsm.Outcome) (fsm.
 	case r == nil:
 	case r.Code == fsm.Forbidden && r.Field == fsm.SendField:
 		req := RequestOf(ctx)
-		return fsm.Outcome{}, g.refused(req, fmt.Errorf("%s: %w", r.Message, g.current().rules.Deny(req.caller, access.ExecutionSignal, "")))
+		return fsm.Outcome{}, g.refused(req, fmt.Errorf("%s: %w", r.Message, g.stateOf(req).rules.Deny(req.caller, access.ExecutionSignal, "")))
 	case r.Code == fsm.Forbidden:
 		req := RequestOf(ctx)
-		return fsm.Outcome{}, g.refused(req, forbiddenTask(g.current().rules, req.caller, r.Task))
+		return fsm.Outcome{}, g.refused(req, forbiddenTask(g.stateOf(req).rules, req.caller, r.Task))
 	case r.Code == fsm.Reconsider:
 		out.Result.Rejection = errRulesUnsettled
 	}

@@ -24,6 +24,9 @@ type Request struct {
 	userAgent       string
 	header          http.Header
 	caller          *access.Caller
+	// prefix is the /ns/NAME that the path had, or "". namespaceName is empty for the default namespace.
+	prefix, namespaceName string
+	namespace             fsm.Namespace
 	// jwt is the caller's JWT, which is verified again when the access rules change.
 	jwt string
 	// isLogin marks a caller that an identity provider has just authenticated. It may be issued its token.

@@ -15,7 +15,7 @@ const RevalidateEvery = 5 * time.Second
 // before its handler returns.
 func (g *Gate) Follow(ctx context.Context) (_ context.Context, stop func()) {
 	req := RequestOf(ctx)
-	if !g.HasKey() || !req.admitted {
+	if !g.canBeRevoked(req) || !req.admitted {
 		return ctx, func() {}
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -41,7 +41,7 @@ func (g *Gate) awaitRevocation(ctx context.Context, req *Request) bool {
 	timer := time.NewTimer(g.untilNextCheck(req))
 	defer timer.Stop()
 	for {
-		state := g.current()
+		state := g.stateOf(req)
 		if g.recheckAt(ctx, req, state.rules) != nil {
 			return req.Revocation() != nil
 		}
@@ -50,7 +50,7 @@ func (g *Gate) awaitRevocation(ctx context.Context, req *Request) bool {
 			return false
 		case <-state.changed:
 		case <-timer.C:
-			rs := g.current().rules
+			rs := g.stateOf(req).rules
 			if g.revalidate(ctx, req, rs) != nil {
 				return req.Revocation() != nil
 			}

@@ -31,7 +31,7 @@ type Deps struct {
 	Backup       func(w io.Writer, v fsm.View) error
 	Log          *slog.Logger
 	PublicURL    string
-	PeerPolls    func(ctx context.Context) (found []conductor.PollData, unanswered []string)
+	PeerPolls    func(ctx context.Context) (found []conductor.NodePoll, unanswered []string)
 	PeerFindings func(ctx context.Context) (findings map[string][]byte, unreached []string)
 	Version      string
 	Evaluate     func(ctx context.Context, l fsm.Leased) (fsm.Body, error)
@@ -46,7 +46,7 @@ type Deps struct {
 type Overview interface {
 	// Activity gives what the cluster did lately, oldest first, without asking others.
 	Activity() []Sample
-	// Workers asks every node for its own, and names those that did not answer soon.
+	// Workers asks every node for its own in all namespaces, and names those that did not answer soon.
 	Workers(ctx context.Context) (all []Worker, unreached []string)
 }
 
@@ -59,6 +59,7 @@ type Sample struct {
 
 // Worker is all streams and polls of one name at one node.
 type Worker struct {
+	Namespace  fsm.Namespace
 	Name, Node string
 	Queues     []fsm.Queue
 	Polls      bool          // it has no stream
@@ -100,7 +101,7 @@ type Secrets interface {
 	Seal(name, value string) (sealed string, err error)
 	Open(name, sealed string) (value string, err error)
 	// ReferenceKey returns the key for new encrypted references, and a function that returns the name of the reference for a text.
-	ReferenceKey() (key fsm.ReferenceKey, encrypt func(text string) string, err error)
+	ReferenceKey(n fsm.Namespace) (key fsm.ReferenceKey, encrypt func(text string) string, err error)
 }
 
 // Schemas holds payloads to schemas. It is called by many goroutines at once.

@@ -6,7 +6,9 @@ import (
 	"sync"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/transport/internal/gate"
 	"github.com/pawlhq/pawl/transport/internal/wire"
 )
 
@@ -24,8 +26,8 @@ const (
 // names its worker, so a stream needs no subscription, and a worker may reconnect to any node.
 type JournalFeeds struct {
 	mu       sync.Mutex
-	byWorker map[string][]*JournalFeed
-	index    uint64 // the entries up to this log index have been pushed
+	byWorker map[string][]*JournalFeed // by scoped name
+	index    uint64                    // the entries up to this log index have been pushed
 }
 
 // JournalFeed holds the journal entries and the reads of one worker stream.
@@ -44,21 +46,22 @@ type JournalFeed struct {
 }
 
 // Open returns the feed of a stream whose writer waits on wake. The caller must call stop.
-func (fs *JournalFeeds) Open(spec fsm.SlotSpec, wake chan struct{}) (_ *JournalFeed, stop func()) {
+func (fs *JournalFeeds) Open(ctx context.Context, spec fsm.SlotSpec, wake chan struct{}) (_ *JournalFeed, stop func()) {
+	worker := types.Scope(gate.NamespaceOf(ctx), spec.Worker)
 	f := &JournalFeed{Queues: spec.Queues, wake: wake, sent: make(chan struct{}, 1)}
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	if fs.byWorker == nil {
 		fs.byWorker = map[string][]*JournalFeed{}
 	}
-	fs.byWorker[spec.Worker] = append(fs.byWorker[spec.Worker], f)
+	fs.byWorker[worker] = append(fs.byWorker[worker], f)
 	return f, func() {
 		fs.mu.Lock()
 		defer fs.mu.Unlock()
-		if rest := slices.DeleteFunc(fs.byWorker[spec.Worker], func(x *JournalFeed) bool { return x == f }); len(rest) > 0 {
-			fs.byWorker[spec.Worker] = rest
+		if rest := slices.DeleteFunc(fs.byWorker[worker], func(x *JournalFeed) bool { return x == f }); len(rest) > 0 {
+			fs.byWorker[worker] = rest
 		} else {
-			delete(fs.byWorker, spec.Worker)
+			delete(fs.byWorker, worker)
 		}
 	}
 }
@@ -69,7 +72,7 @@ func (fs *JournalFeeds) push(b *fsm.Batch) {
 	defer fs.mu.Unlock()
 	fs.index = b.Index
 	for _, r := range b.Applied.CallResults {
-		for _, f := range fs.byWorker[r.Worker] {
+		for _, f := range fs.byWorker[types.Scope(r.Function.Namespace(), r.Worker)] {
 			if slices.Contains(f.Queues, r.Queue) {
 				f.add(r)
 			}

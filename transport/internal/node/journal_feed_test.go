@@ -8,7 +8,7 @@ import (
 
 func TestSlowStreamDropsPushesInsteadOfBufferingThem(t *testing.T) {
 	var feeds JournalFeeds
-	feed, stop := feeds.Open(fsm.SlotSpec{Worker: "w", Queues: []fsm.Queue{"f.v1"}}, make(chan struct{}, 1))
+	feed, stop := feeds.Open(t.Context(), fsm.SlotSpec{Worker: "w", Queues: []fsm.Queue{"f.v1"}}, make(chan struct{}, 1))
 	result := fsm.CallResult{Worker: "w", Queue: "f.v1", Call: &fsm.RecordedCall{Output: make([]byte, maxPushedBytes/2)}}
 	foreign := result
 	foreign.Queue = "other.v1"

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -119,4 +120,10 @@ func (n *Node) IsAdrift() bool {
 	default:
 		return false
 	}
+}
+
+// Workers returns the workers of the call's namespace on all nodes, and names the nodes that did not answer soon.
+func (n *Node) Workers(ctx context.Context) (all []Worker, unreached []string) {
+	all, unreached = n.Deps.Overview.Workers(ctx)
+	return slices.DeleteFunc(slices.Clone(all), func(w Worker) bool { return w.Namespace != gate.NamespaceOf(ctx) }), unreached
 }

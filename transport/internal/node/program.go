@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 	"github.com/pawlhq/pawl/transport/internal/gate"
 	"github.com/pawlhq/pawl/transport/internal/wire"
 )
@@ -19,8 +20,8 @@ const (
 )
 
 // RecordProgram proposes the record of a program without waiting. A failure is harmless, because the next check repeats it.
-func (n *Node) RecordProgram(p *fsm.Program, connects bool) {
-	n.Async(context.Background(), gate.Proposal{Body: &fsm.RecordProgram{Program: *p, Connects: connects}, Internal: true}, func(_ fsm.Outcome, err error) {
+func (n *Node) RecordProgram(namespace fsm.Namespace, p *fsm.Program, connects bool) {
+	n.Async(gate.OnOwnAuthority(context.Background(), namespace), gate.Proposal{Body: &fsm.RecordProgram{Program: *p, Connects: connects}, Internal: true}, func(_ fsm.Outcome, err error) {
 		if err != nil {
 			n.Deps.Log.Debug("failed to record the program of a worker", "worker", p.Worker, "err", err)
 		}
@@ -28,23 +29,24 @@ func (n *Node) RecordProgram(p *fsm.Program, connects bool) {
 }
 
 // ProgramStatus compares a program with its record on this node.
-func (n *Node) ProgramStatus(p *fsm.Program) fsm.ProgramStatus {
-	v, _ := n.Gate.Stale()
+func (n *Node) ProgramStatus(namespace fsm.Namespace, p *fsm.Program) fsm.ProgramStatus {
+	v, _ := n.Gate.Stale(context.Background())
 	if v.Index() == 0 {
 		return fsm.ProgramStatus{}
 	}
-	return v.ProgramStatus(p, fsm.Millis(n.Gate.Now()))
+	return v.In(namespace).ProgramStatus(p, fsm.Millis(n.Gate.Now()))
 }
 
 // RecordPolledSteps records each step of an authorised poll as a program, unless the step has a domain.
-func (n *Node) RecordPolledSteps(spec *fsm.SlotSpec) {
+func (n *Node) RecordPolledSteps(ctx context.Context, spec *fsm.SlotSpec) {
+	namespace := gate.NamespaceOf(ctx)
 	for _, q := range spec.Queues {
-		if strings.Contains(string(q), ":") || !n.polledSteps.isDue(q, time.Now()) {
+		if strings.Contains(string(q), ":") || !n.polledSteps.isDue(types.Scope(namespace, q), time.Now()) {
 			continue
 		}
 		p := &fsm.Program{Steps: []string{strings.Clone(string(q))}, Polls: true, Worker: wire.ValidText(strings.Clone(spec.Worker))}
-		if n.ProgramStatus(p).Due {
-			n.RecordProgram(p, false)
+		if n.ProgramStatus(namespace, p).Due {
+			n.RecordProgram(namespace, p, false)
 		}
 	}
 }

@@ -80,7 +80,7 @@ func (n *Node) Propose(ctx context.Context, by Caller, p gate.Proposal) (fsm.Out
 	if err != nil {
 		return fsm.Outcome{}, err
 	}
-	if err := n.checkDocument(c.Body); err != nil {
+	if err := n.checkDocument(ctx, c.Body); err != nil {
 		return fsm.Outcome{}, err
 	}
 	if _, ok := c.Body.(*fsm.PutSecret); ok {

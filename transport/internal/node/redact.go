@@ -11,6 +11,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
 	"github.com/pawlhq/pawl/internal/redact"
+	"github.com/pawlhq/pawl/transport/internal/gate"
 	"github.com/pawlhq/pawl/transport/internal/wire"
 )
 
@@ -44,7 +45,7 @@ func (n *Node) RedactReport(ctx context.Context, body fsm.Body) error {
 	if err := checkCallNames(f.Calls, secrets.Shared); err != nil {
 		return err
 	}
-	key, encrypt, err := n.Deps.Secrets.ReferenceKey()
+	key, encrypt, err := n.Deps.Secrets.ReferenceKey(gate.NamespaceOf(ctx))
 	if err != nil {
 		return err
 	}
@@ -57,7 +58,7 @@ func (n *Node) RedactReport(ctx context.Context, body fsm.Body) error {
 	if f.Failed && secrets.IsCall {
 		m = m.Strict()
 	}
-	evaluated := n.inputsOfJSONChildren(f.Calls)
+	evaluated := n.inputsOfJSONChildren(ctx, f.Calls)
 	fsm.EncryptPayloads(body, key, func(payload []byte) []byte {
 		if evaluated[string(payload)] {
 			return m.AtLeast(minUnambiguousSecret).Encrypt(payload, encrypt)
@@ -69,9 +70,9 @@ func (n *Node) RedactReport(ctx context.Context, body fsm.Body) error {
 
 // inputsOfJSONChildren returns the canonical inputs of the calls that start JSON workflows. State evaluates branches and
 // keys on these inputs, and cannot decrypt them. Encrypting ordinary data that equals a short secret would misdirect the work.
-func (n *Node) inputsOfJSONChildren(calls []fsm.Call) map[string]bool {
+func (n *Node) inputsOfJSONChildren(ctx context.Context, calls []fsm.Call) map[string]bool {
 	inputs := map[string]bool{}
-	v, _ := n.Gate.Stale()
+	v, _ := n.Gate.Stale(ctx)
 	for i := range calls {
 		c := &calls[i]
 		if !c.StartsExecution() && !c.Child || expr.Check(c.Input) != nil {
@@ -147,7 +148,7 @@ func checkCallNames(calls []fsm.Call, secrets []string) error {
 
 // SecretsOf returns the secrets that the sender of a report may have. It looks up the task only if the cluster has secrets.
 func (n *Node) SecretsOf(ctx context.Context, f *fsm.MaskedFields) (_ fsm.TaskSecrets, unknownTask bool, _ error) {
-	v, _ := n.Gate.Stale()
+	v, _ := n.Gate.Stale(ctx)
 	if v.Index() > 0 {
 		if !v.HasSecrets() {
 			return fsm.TaskSecrets{}, false, nil

@@ -59,7 +59,7 @@ var errorWriter = connect.NewErrorWriter()
 func (n *Node) challenge(r *http.Request) string {
 	const bearer = `Bearer realm="pawl"`
 	if r.URL.Path == mcpserver.Path {
-		return bearer + mcpserver.MetadataFor(r, n.Gate.CurrentRules(), n.Deps.PublicURL).ChallengeParameters()
+		return bearer + mcpserver.MetadataFor(r, n.Gate.CurrentRules(r.Context()), n.Deps.PublicURL, gate.RequestOf(r.Context()).SelectedPrefix()).ChallengeParameters()
 	}
 	return bearer
 }

@@ -25,7 +25,7 @@ func (n *Node) AdmitWait(ctx context.Context, id fsm.ExecID) (definition string,
 	if !n.Gate.DependsOnDefinition(ctx) {
 		return "", nil
 	}
-	v, _ := n.Gate.Stale()
+	v, _ := n.Gate.Stale(ctx)
 	if definition = v.StartName(id); definition == "" { // this node may lag, or the execution may be archived
 		if v, err = n.Gate.Linearizable(ctx); err == nil {
 			v, err = v.With(id, n.Past(ctx, v))

@@ -36,7 +36,7 @@ func (n *Node) CheckScripts(ctx context.Context, source []byte, mayBeEmpty bool)
 	if len(source) == 0 {
 		return nil
 	}
-	v, _ := n.Gate.Stale()
+	v, _ := n.Gate.Stale(ctx)
 	found, err := n.Unusable(ctx, v, source)
 	if err != nil || len(found) == 0 {
 		return err
@@ -72,7 +72,7 @@ func slips(v fsm.View, source []byte) []def.Problem {
 
 // checkDocument refuses a document that the state machine would register under an unusable name, and a
 // schedule whose inline definition cannot work.
-func (n *Node) checkDocument(body fsm.Body) error {
+func (n *Node) checkDocument(ctx context.Context, body fsm.Body) error {
 	source, ok := fsm.DocumentOf(body)
 	if !ok {
 		return nil
@@ -80,7 +80,7 @@ func (n *Node) checkDocument(body fsm.Body) error {
 	var problems []def.Problem
 	if _, schedule := body.(*fsm.PutSchedule); schedule {
 		if x, _ := def.ParseSchedule(source); x != nil && x.Start.Plan != nil {
-			v, _ := n.Gate.Stale()
+			v, _ := n.Gate.Stale(ctx)
 			for _, p := range slips(v, x.Start.Plan.Source) {
 				problems = append(problems, def.Problem{Path: "startWorkflowRequest.workflowDef." + p.Path, Message: p.Message})
 			}

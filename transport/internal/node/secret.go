@@ -27,7 +27,7 @@ func (n *Node) EncryptSecret(name, value string) (*fsm.PutSecret, error) {
 // reencryptReferenceKeys encrypts the reference keys with this node's primary key. A cluster without a cluster key has no
 // leader job for that: its operator rotates the legacy key by setting each secret again.
 func (n *Node) reencryptReferenceKeys(ctx context.Context, by Caller) error {
-	v, _ := n.Gate.Stale()
+	v, _ := n.Gate.Stale(ctx)
 	if n.Gate.HasKey() || v.Index() == 0 {
 		return nil
 	}

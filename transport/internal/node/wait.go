@@ -106,6 +106,9 @@ func (ws *Waiters) Count() int {
 // reports whether this node knows the execution; if not, w stays registered. since is
 // an index at which the execution ran, 0 when none is known.
 func (ws *Waiters) Watch(ctx context.Context, w *Waiter, since uint64) (known bool, err error) {
+	if w.Exec.Namespace() != gate.NamespaceOf(ctx) { // The end of an execution reaches its waiters without a View.
+		return false, wire.NotFound("execution", w.Exec.String())
+	}
 	seen, runs, err := ws.Add(w, since)
 	if runs || err != nil {
 		return runs, err
@@ -219,7 +222,7 @@ func (ws *Waiters) follow(ctx context.Context, open func() (Events, error)) erro
 	if err != nil {
 		return err
 	}
-	v, _ := ws.gate.Stale()
+	v, _ := ws.gate.Stale(ctx)
 	ws.recheck(ctx, v)
 	ws.Watchers.lap(v.Index())
 	ws.Journals.skipTo(v.Index())
@@ -317,6 +320,7 @@ func (ws *Waiters) tellEnded(ctx context.Context, v fsm.View, ids []fsm.ExecID) 
 	defer cancel()
 	at := wire.Position(v)
 	for _, id := range ids {
+		v := v.In(id.Namespace())
 		x, ok := v.Execution(id)
 		if !ok {
 			x, ok, _ = ws.archived(ctx, v, id) // After an error, the waiter keeps waiting.
@@ -367,7 +371,7 @@ func (n *Node) Ended(ctx context.Context, id fsm.ExecID) (fsm.ExecutionInfo, fsm
 	case <-ctx.Done():
 	case <-n.Draining:
 	}
-	v, _ := n.Gate.Stale()
+	v, _ := n.Gate.Stale(ctx)
 	if v, err = v.With(id, n.Past(context.WithoutCancel(ctx), v)); err != nil { // it ended, and has left, while this node was behind
 		return fsm.ExecutionInfo{}, fsm.Position{}, err
 	}

@@ -54,7 +54,7 @@ func (x *accessService) WhoAmI(ctx context.Context, _ *apiv1.WhoAmIRequest) (*ap
 	c := gate.CallerOf(ctx)
 	resp := &apiv1.WhoAmIResponse{
 		Subject: wire.ValidText(string(c.Subject)), Name: wire.ValidText(c.Name), Groups: ConvertTexts[string](c.Groups), TokenId: c.Token.String(),
-		Expires: wire.Timestamp(fsm.Millis(c.Expires)), Mode: accessModeOf(rs), Namespace: access.DefaultNamespaceName,
+		Expires: wire.Timestamp(fsm.Millis(c.Expires)), Mode: accessModeOf(rs), Namespace: gate.NamespaceNameOf(ctx),
 		DeniedProcedures: x.node.Gate.DeniedProcedures(rs, c),
 	}
 	for _, permission := range access.Permissions() {
@@ -97,13 +97,14 @@ func (x *accessService) Can(ctx context.Context, req *apiv1.CanRequest) (*apiv1.
 		if err := x.node.Gate.Require(ctx, access.AccessManage, ""); err != nil {
 			return nil, wire.ReadError(err)
 		}
-		c = &access.Caller{Subject: access.Subject(req.Subject), Groups: ConvertTexts[access.Subject](req.Groups)}
+		c = &access.Caller{Subject: access.Subject(req.Subject).Absolute(gate.NamespaceNameOf(ctx)), Groups: ConvertTexts[access.Subject](req.Groups)}
 	}
 	rs, err := x.rules(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if name, isAccount := c.Subject.Account(); isAccount {
+	owner := c.Subject.AccountNamespace()
+	if name, isAccount := c.Subject.Relative(owner).Account(); isAccount && owner == rs.Namespace.Name {
 		switch a, ok := rs.Account(name); {
 		case !ok:
 			return nil, wire.ReadError(wire.NotFound("account", name))
@@ -229,13 +230,13 @@ func (x *accessService) PutBinding(ctx context.Context, req *apiv1.PutBindingReq
 	switch {
 	case b == nil:
 		return nil, wire.ChangeError(wire.BadField("binding", "required"))
-	case b.Namespace != "" && b.Namespace != access.DefaultNamespaceName:
-		return nil, wire.ChangeError(wire.BadField("binding.namespace", "must be empty or "+strconv.Quote(access.DefaultNamespaceName)))
+	case b.Namespace != "" && b.Namespace != gate.NamespaceNameOf(ctx):
+		return nil, wire.ChangeError(wire.BadField("binding.namespace", "must be empty or "+strconv.Quote(gate.NamespaceNameOf(ctx))+", the namespace of this request"))
 	}
 	binding := access.Binding{Subject: access.Subject(b.Subject), Role: b.Role, Patterns: b.Patterns}
 	resp, err := reduceAccess(ctx, x.node, req.RequestId, &fsm.PutBinding{Binding: binding})
 	if err == nil {
-		resp.Warnings = emailWarnings(x.node.Gate.CurrentRules(), binding.Subject)
+		resp.Warnings = emailWarnings(x.node.Gate.CurrentRules(ctx), binding.Subject)
 	}
 	return resp, err
 }
@@ -252,7 +253,7 @@ func (x *accessService) ListBindings(ctx context.Context, req *apiv1.ListBinding
 	resp := &apiv1.ListBindingsResponse{}
 	for _, b := range rs.Bindings {
 		if req.Subject == "" || b.Subject == access.Subject(req.Subject) {
-			resp.Bindings = append(resp.Bindings, bindingMessage(b))
+			resp.Bindings = append(resp.Bindings, bindingMessage(b, gate.NamespaceNameOf(ctx)))
 		}
 	}
 	return resp, nil
@@ -263,8 +264,8 @@ func (x *accessService) DeleteBinding(ctx context.Context, req *apiv1.DeleteBind
 	return reduceAccess(ctx, x.node, req.RequestId, &fsm.DeleteBinding{Binding: access.Binding{Subject: access.Subject(req.Subject), Role: req.Role}})
 }
 
-func bindingMessage(b access.Binding) *apiv1.Binding {
-	return &apiv1.Binding{Subject: wire.ValidText(string(b.Subject)), Role: b.Role, Patterns: ConvertTexts[string](b.Patterns), Namespace: access.DefaultNamespaceName}
+func bindingMessage(b access.Binding, namespace string) *apiv1.Binding {
+	return &apiv1.Binding{Subject: wire.ValidText(string(b.Subject)), Role: b.Role, Patterns: ConvertTexts[string](b.Patterns), Namespace: namespace}
 }
 
 // ConvertTexts converts a list between two string types.
@@ -324,10 +325,10 @@ func AwaitMembers(ctx context.Context, n *node.Node, index uint64) []string {
 func awaitOwnNode(ctx context.Context, n *node.Node, index uint64) bool {
 	ctx, cancel := withPropagationTimeout(ctx)
 	defer cancel()
-	v, _ := n.Gate.Stale()
+	v, _ := n.Gate.Stale(ctx)
 	// The error is ignored, because it also occurs after a change that revokes the caller's own permission.
 	_, _ = n.Gate.AtLeast(ctx, fsm.Position{Incarnation: v.Incarnation(), Index: index})
-	v, _ = n.Gate.Stale()
+	v, _ = n.Gate.Stale(ctx)
 	return v.Index() >= index
 }
 

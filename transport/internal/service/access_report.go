@@ -26,7 +26,7 @@ func AccessReport(ctx context.Context, n *node.Node, since time.Duration) (*apiv
 	since = cmp.Or(since, defaultReportWindow)
 	nodes, unreached := gatherFindings(ctx, n)
 	resp := &apiv1.AccessReportResponse{Mode: apiv1.AccessMode_ACCESS_MODE_OPEN, UnreachedNodes: unreached}
-	if n.Gate.CurrentRules().Enforced {
+	if n.Gate.CurrentRules(ctx).Enforced {
 		resp.Mode = apiv1.AccessMode_ACCESS_MODE_ENFORCED
 	}
 	for name, node := range nodes {

@@ -40,7 +40,7 @@ func (x *accessService) PutAccount(ctx context.Context, req *apiv1.PutAccountReq
 	} else {
 		awaitOwnNode(ctx, x.node, out.Position.Index)
 	}
-	after := x.node.Gate.CurrentRules()
+	after := x.node.Gate.CurrentRules(ctx)
 	if stored, ok := after.Account(req.Name); ok { // another caller may already have deleted it
 		account = stored
 	}
@@ -75,7 +75,7 @@ func accountMessages(rs *access.Rules, accounts ...access.Account) []*apiv1.Acco
 	}
 	for _, b := range rs.Bindings {
 		if m := bySubject[b.Subject]; m != nil {
-			m.Bindings = append(m.Bindings, bindingMessage(b))
+			m.Bindings = append(m.Bindings, bindingMessage(b, rs.Namespace.Name))
 		}
 	}
 	for i := range rs.Tokens {
@@ -109,7 +109,7 @@ func (x *accessService) IssueToken(ctx context.Context, req *apiv1.IssueTokenReq
 	}
 	// The response has the only copy of the secret, so a node that lags estimates the times instead of failing.
 	awaitOwnNode(ctx, x.node, out.Position.Index)
-	if stored, ok := x.node.Gate.CurrentRules().Token(token.ID); ok {
+	if stored, ok := x.node.Gate.CurrentRules(ctx).Token(token.ID); ok {
 		token = stored
 	} else if token.Created, token.CreatedBy = x.node.Gate.Now(), gate.CallerOf(ctx).Subject; lifetime != 0 {
 		token.Expires = token.Created + int64(lifetime)
@@ -193,10 +193,13 @@ func expiryWarnings(rs *access.Rules, now int64) (warnings []string) {
 }
 
 // AccessMetrics returns the number of tokens that expire soon, and the backlog of the audit sink.
-func AccessMetrics(n *node.Node) []meter.Sample {
-	rs := n.Gate.CurrentRules()
-	samples := []meter.Sample{meter.TokensExpiring.Is(float64(len(expiringTokens(rs, n.Gate.Now()))))}
-	v, _ := n.Gate.Stale()
+func AccessMetrics(ctx context.Context, n *node.Node) (samples []meter.Sample) {
+	rs := n.Gate.CurrentRules(ctx)
+	for _, x := range rs.Namespaces {
+		expiring := meter.TokensExpiring.Is(float64(len(expiringTokens(rs.In(x.Number), n.Gate.Now()))))
+		samples = append(samples, meter.InNamespace(x.Name, []meter.Sample{expiring})...)
+	}
+	v, _ := n.Gate.Stale(ctx)
 	for _, chain := range access.Chains() {
 		backlog := uint64(0)
 		if c := v.AuditChain(chain); v.AuditSink() != "" {

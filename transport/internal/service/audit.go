@@ -28,7 +28,8 @@ import (
 // auditService serves AuditService.
 type auditService struct{ node *node.Node }
 
-// List returns one page of records.
+// List returns one page of the namespace's records. In the default namespace, the cluster's administrators get the records
+// of all namespaces, because they need whole chains to verify them.
 func (x *auditService) List(ctx context.Context, req *apiv1.ListAuditRecordsRequest) (*apiv1.ListAuditRecordsResponse, error) {
 	q, err := parseAuditQuery(req)
 	if err != nil {
@@ -38,6 +39,8 @@ func (x *auditService) List(ctx context.Context, req *apiv1.ListAuditRecordsRequ
 	if err != nil {
 		return nil, err
 	}
+	q.view = v
+	q.allNamespaces = v.Namespace() == fsm.DefaultNamespace && x.node.Gate.CurrentRules(ctx).Allows(gate.CallerOf(ctx), access.ClusterAdmin)
 	resp, size := q.page(v)
 	if err := wire.Reserve(ctx, size); err != nil {
 		return nil, wire.ReadError(err)
@@ -92,19 +95,20 @@ func (x *auditService) checkIntegration(ctx context.Context, sink string) error 
 	return err
 }
 
-func auditMessage(r *access.Record) *apiv1.AuditRecord {
+func auditMessage(v fsm.View, r *access.Record) *apiv1.AuditRecord {
 	hash := r.Sum()
 	return &apiv1.AuditRecord{
 		Chain: r.Chain.String(), Number: r.Number, Index: r.Index, Time: timestamppb.New(time.UnixMilli(r.Time)),
-		Namespace: access.DefaultNamespaceName, Subject: wire.ValidText(string(r.Subject)), TokenId: r.Token.String(), Source: wire.ValidText(r.Source),
+		Namespace: v.In(r.Namespace).NamespaceInfo().Name, NamespaceNumber: uint32(r.Namespace),
+		Subject: wire.ValidText(string(r.Subject)), TokenId: r.Token.String(), Source: wire.ValidText(r.Source),
 		Operation: wire.ValidText(r.Operation), Action: wire.ValidText(r.Action), Target: wire.ValidText(r.Target), Outcome: wire.ValidText(r.Outcome), Count: r.Count,
 		PreviousHash: hex.EncodeToString(r.Previous[:]), Hash: hex.EncodeToString(hash[:]),
 	}
 }
 
 // AuditJSON returns a record on one line, in the JSON form of the API and with all of its fields.
-func AuditJSON(r *access.Record) ([]byte, error) {
-	raw, err := protojson.MarshalOptions{EmitDefaultValues: true}.Marshal(auditMessage(r))
+func AuditJSON(v fsm.View, r *access.Record) ([]byte, error) {
+	raw, err := protojson.MarshalOptions{EmitDefaultValues: true}.Marshal(auditMessage(v, r))
 	if err != nil {
 		return nil, err
 	}
@@ -133,6 +137,9 @@ type auditQuery struct {
 	// since is inclusive and until is exclusive. Both are in Unix milliseconds.
 	since, until int64
 	chains       []auditRange
+	// view selects the namespace, unless allNamespaces is set.
+	view          fsm.View
+	allNamespaces bool
 }
 
 // auditRange is the part of a chain that a query has not read yet. It is empty if low is above high.
@@ -214,7 +221,7 @@ func (q *auditQuery) page(log auditLog) (resp *apiv1.ListAuditRecordsResponse, s
 			return resp, size
 		}
 		if q.matches(r.next) {
-			m := auditMessage(r.next)
+			m := auditMessage(q.view, r.next)
 			resp.Records, size = append(resp.Records, m), size+proto.Size(m)
 		}
 		if q.Ascending {
@@ -254,7 +261,8 @@ func (q *auditQuery) nextRange() (best *auditRange) {
 }
 
 func (q *auditQuery) matches(r *access.Record) bool {
-	return strings.Contains(string(r.Subject), q.Subject) && strings.Contains(r.Action, q.Action) && strings.Contains(r.Target, q.Target)
+	return (q.allNamespaces || r.Namespace == q.view.Namespace()) &&
+		strings.Contains(string(r.Subject), q.Subject) && strings.Contains(r.Action, q.Action) && strings.Contains(r.Target, q.Target)
 }
 
 // auditRecordAt returns the record with a number, which the chain must contain.

@@ -104,7 +104,7 @@ func findQueueWorkers(ctx context.Context, n *node.Node) (found queueWorkers) {
 	if n.Deps.Overview == nil {
 		return found
 	}
-	all, unreached := n.Deps.Overview.Workers(ctx)
+	all, unreached := n.Workers(ctx)
 	found = queueWorkers{names: map[fsm.Queue][]string{}, all: all, unreached: unreached}
 	for _, w := range all {
 		if w.Silent == 0 || w.Polls && w.Silent <= worker.PollerShown {
@@ -280,14 +280,21 @@ func (b *builds) replay(ctx context.Context, start *fsm.StartReplay, digest stri
 
 // BuildMetrics omits drained builds and abandoned applications, so that the number of series does not grow with each
 // deployment.
-func BuildMetrics(n *node.Node) (all []meter.Sample) {
-	v, _ := n.Gate.Stale()
+func BuildMetrics(ctx context.Context, n *node.Node) (all []meter.Sample) {
+	ctx, cancel := context.WithTimeout(ctx, workerLookupTime)
+	defer cancel()
+	v, _ := n.Gate.Stale(ctx)
+	for own := range v.EachNamespace() {
+		all = append(all, meter.InNamespace(own.NamespaceInfo().Name, buildMetrics(gate.OnOwnAuthority(ctx, own.Namespace()), n, own))...)
+	}
+	return all
+}
+
+func buildMetrics(ctx context.Context, n *node.Node, v fsm.View) (all []meter.Sample) {
 	usage := n.Present(v).BuildUsage()
 	if len(usage) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), workerLookupTime)
-	defer cancel()
 	workers := findQueueWorkers(ctx, n)
 	abandoned := abandonedApplications(usage, workers)
 	all = buildUsageMetrics(usage, abandoned)

@@ -71,7 +71,7 @@ func ServeCall(n *node.Node, w http.ResponseWriter, r *http.Request) {
 	if err != nil || x == nil { // The start is committed, so the client must get its location in any case.
 		x = &apiv1.Execution{Id: id.String(), Status: apiv1.Execution_Status(fsm.Running)}
 	}
-	writeCallResult(w, name, x)
+	writeCallResult(w, r, name, x)
 }
 
 // ServeCallResult waits for the result of an earlier call.
@@ -87,7 +87,7 @@ func ServeCallResult(n *node.Node, w http.ResponseWriter, r *http.Request) {
 		n.Refuse(w, r, n.LogInternal(err))
 		return
 	}
-	writeCallResult(w, name, x)
+	writeCallResult(w, r, name, x)
 }
 
 // resultOfCall checks that an execution belongs to a definition whose results the caller may read, and waits for it.
@@ -182,7 +182,7 @@ func durationParameter(name, value string, limit fsm.Millis, allowed string) (fs
 	return fsm.Millis((d + time.Millisecond - 1).Milliseconds()), nil
 }
 
-func writeCallResult(w http.ResponseWriter, name string, x *apiv1.Execution) {
+func writeCallResult(w http.ResponseWriter, r *http.Request, name string, x *apiv1.Execution) {
 	h := w.Header()
 	h.Set(ExecutionHeader, x.Id)
 	h.Set("Content-Type", "application/json")
@@ -196,7 +196,7 @@ func writeCallResult(w http.ResponseWriter, name string, x *apiv1.Execution) {
 		w.WriteHeader(http.StatusUnprocessableEntity)
 		body = callresult.Failure(status, x.Reason, []byte(x.Output))
 	default:
-		h.Set("Location", "/call/"+url.PathEscape(name)+"/"+x.Id)
+		h.Set("Location", gate.RequestOf(r.Context()).PathPrefix()+"/call/"+url.PathEscape(name)+"/"+x.Id)
 		w.WriteHeader(http.StatusAccepted)
 		body = rawjson.WithStrings([]byte("{}"), "status", status.String(), "executionId", x.Id)
 	}

@@ -120,6 +120,7 @@ func handleCallback(n *node.Node, r *http.Request) (callbackResponse, error) {
 	case id.Serial == 0 || len(token) != 2*callbackTokenBytes:
 		return callbackNotFound, nil
 	}
+	r = r.WithContext(gate.OnOwnAuthority(r.Context(), id.Namespace())) // The token authorises the call.
 	v, err := n.Gate.Linearizable(r.Context())
 	if err != nil {
 		return callbackResponse{}, err

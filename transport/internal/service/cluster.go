@@ -11,6 +11,7 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/transport/internal/gate"
 	"github.com/pawlhq/pawl/transport/internal/node"
 	"github.com/pawlhq/pawl/transport/internal/wire"
 )
@@ -25,11 +26,11 @@ type cluster struct {
 func (c *cluster) Status(ctx context.Context, _ *apiv1.ClusterStatusRequest) (*apiv1.ClusterStatusResponse, error) {
 	st := c.node.Deps.Cluster.Status()
 	if !c.node.Gate.Allows(ctx, access.ClusterRead, "") {
-		return restrictedStatus(&st, c.accessMode()), nil
+		return restrictedStatus(&st, c.accessMode(ctx)), nil
 	}
-	v, _ := c.node.Gate.Stale()
+	v, _ := c.node.Gate.Stale(ctx)
 	resp := &apiv1.ClusterStatusResponse{
-		AccessMode:    c.accessMode(),
+		AccessMode:    c.accessMode(ctx),
 		ClusterId:     st.ClusterID,
 		Term:          st.Term,
 		Applied:       v.Index(),
@@ -40,7 +41,7 @@ func (c *cluster) Status(ctx context.Context, _ *apiv1.ClusterStatusRequest) (*a
 		KeyRequired:   st.KeyRequired,
 		Size:          uint32(v.ClusterSize()),
 	}
-	resp.AccessWarnings = expiryWarnings(c.node.Gate.CurrentRules(), c.node.Gate.Now())
+	resp.AccessWarnings = expiryWarnings(c.node.Gate.CurrentRules(ctx), c.node.Gate.Now())
 	for _, k := range st.Keys {
 		resp.ClusterKeys = append(resp.ClusterKeys, &apiv1.ClusterKey{Id: k.ID, InUse: k.InUse})
 	}
@@ -82,8 +83,8 @@ func (c *cluster) Status(ctx context.Context, _ *apiv1.ClusterStatusRequest) (*a
 	return resp, nil
 }
 
-func (c *cluster) accessMode() string {
-	if c.node.Gate.CurrentRules().Enforced {
+func (c *cluster) accessMode(ctx context.Context) string {
+	if c.node.Gate.CurrentRules(ctx).Enforced {
 		return "enforced"
 	}
 	return "open"
@@ -250,7 +251,7 @@ const (
 // failures caches the last count of failed executions.
 type failures struct {
 	turn  chan struct{} // capacity 1; guards the other fields
-	last  *apiv1.ActivityResponse
+	last  map[fsm.Namespace]*apiv1.ActivityResponse
 	until time.Time
 }
 
@@ -274,24 +275,30 @@ func (c *cluster) Activity(ctx context.Context, _ *apiv1.ActivityRequest) (*apiv
 
 // failing returns a response without samples. The caller must not modify it.
 func (c *cluster) failing(ctx context.Context) (*apiv1.ActivityResponse, error) {
-	f := c.failures
+	f, namespace := c.failures, gate.NamespaceOf(ctx)
+	if namespace != fsm.DefaultNamespace && !c.node.Gate.Allows(ctx, access.ExecutionRead, "") {
+		return &apiv1.ActivityResponse{}, nil
+	}
 	select {
 	case f.turn <- struct{}{}:
 		defer func() { <-f.turn }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	if begun := time.Now(); !begun.Before(f.until) {
-		f.last = c.countFailing(context.WithoutCancel(ctx)) // other requests share the result
-		f.until = begun.Add(failingShare * time.Since(begun))
+	if begun := time.Now(); !begun.Before(f.until) || f.last[namespace] == nil {
+		if !begun.Before(f.until) {
+			f.last, f.until = map[fsm.Namespace]*apiv1.ActivityResponse{}, begun
+		}
+		f.last[namespace] = c.countFailing(context.WithoutCancel(ctx)) // other requests share the result
+		f.until = f.until.Add(failingShare * time.Since(begun))
 	}
-	return f.last, nil
+	return f.last[namespace], nil
 }
 
 func (c *cluster) countFailing(ctx context.Context) *apiv1.ActivityResponse {
 	ctx, cancel := context.WithTimeout(ctx, countWithin)
 	defer cancel()
-	v, _ := c.node.Gate.Stale()
+	v, _ := c.node.Gate.Stale(ctx)
 	v = c.node.Present(v)
 	since := time.UnixMilli(int64(v.Time())).Add(-failingFor).Truncate(time.Minute)
 	query := "status IN (FAILED, TIMED_OUT) AND endTime >= " + since.UTC().Format(time.RFC3339)

@@ -77,7 +77,7 @@ func (d *definitions) put(ctx context.Context, req *apiv1.ApplyDefinitionRequest
 		return nil, err
 	}
 	return &apiv1.ApplyDefinitionResponse{Name: o.Name, Version: out.Result.Version, Kind: kind, Position: out.Position.String(),
-		Unchanged: out.Result.Repeated, Warnings: wireProblems(registrationWarnings(d.node, source))}, nil
+		Unchanged: out.Result.Repeated, Warnings: wireProblems(registrationWarnings(ctx, d.node, source))}, nil
 }
 
 func (d *definitions) applyTaskType(ctx context.Context, source []byte, req *apiv1.ApplyDefinitionRequest) (*apiv1.ApplyDefinitionResponse, error) {
@@ -107,10 +107,10 @@ func (d *definitions) Validate(ctx context.Context, req *apiv1.ValidateDefinitio
 		if resp.Version, problems, err = d.judge(ctx, source, &o); err != nil {
 			return nil, wire.ReadError(err)
 		}
-		resp.Warnings = wireProblems(registrationWarnings(d.node, source))
+		resp.Warnings = wireProblems(registrationWarnings(ctx, d.node, source))
 	} else if problems, err = d.judgeType(ctx, source); err != nil {
 		return nil, wire.ReadError(err)
-	} else if v, _ := d.node.Gate.Stale(); len(problems) == 0 {
+	} else if v, _ := d.node.Gate.Stale(ctx); len(problems) == 0 {
 		resp.Warnings = replacedOptionWarnings(v, o.Name, source)
 	}
 	resp.Problems = wireProblems(problems)
@@ -119,7 +119,7 @@ func (d *definitions) Validate(ctx context.Context, req *apiv1.ValidateDefinitio
 
 // judge finds everything that is wrong with a definition, and the version that it has.
 func (d *definitions) judge(ctx context.Context, source []byte, o *outline) (version int32, problems []def.Problem, err error) {
-	v, _ := d.node.Gate.Stale()
+	v, _ := d.node.Gate.Stale(ctx)
 	plan, problems := v.Compile(source, false)
 	version = o.version()
 	if plan != nil {

@@ -41,7 +41,7 @@ func (x *executions) Start(ctx context.Context, req *apiv1.StartExecutionRequest
 		Position:       out.Position.String(),
 		Existing:       out.Result.Repeated,
 		DifferentInput: out.Result.Mismatch != 0,
-		Warnings:       startWarnings(x.node, body, out.Result),
+		Warnings:       startWarnings(ctx, x.node, body, out.Result),
 	}, nil
 }
 

@@ -98,7 +98,7 @@ func explainWorkers(ctx context.Context, n *node.Node, v fsm.View, reasons []fsm
 	}
 	ctx, cancel := context.WithTimeout(ctx, workerLookupTime)
 	defer cancel()
-	all, _ := n.Deps.Overview.Workers(ctx)
+	all, _ := n.Workers(ctx)
 	for i := range reasons {
 		r := &reasons[i]
 		if r.Kind == fsm.WhyLeased {

@@ -84,6 +84,7 @@ var optionalFeatures = map[string]fsm.Version{
 	"inline_steps": fsm.InlineSteps, "rerun_result": fsm.RerunResults, "repairs": fsm.Repairs,
 
 	"compensation_selection": fsm.CompensationSelection,
+	"namespaces":             fsm.Namespaces,
 	"forward_only":           fsm.ForwardOnly,
 	"message_order":          fsm.Version19,
 	"rerun_all_later":        fsm.RerunsCanRepeatAllLater,
@@ -126,7 +127,7 @@ func (f *functions) commandDomain(ctx context.Context, domain string) (string, e
 	if supported, err := f.node.Gate.HasVersion(ctx, fsm.DomainsOwnDeclarations); !supported {
 		return "", err
 	}
-	if v, _ := f.node.Gate.Stale(); v.IsBuild(domain) { // The worker would take the build's tasks, although its code is unchecked.
+	if v, _ := f.node.Gate.Stale(ctx); v.IsBuild(domain) { // The worker would take the build's tasks, although its code is unchecked.
 		return "", wire.BadField("domain", fmt.Sprintf("%q is the name of a build; set PAWL_BUILD instead, or choose another domain", domain))
 	}
 	return domain, nil

@@ -52,7 +52,7 @@ func ServeResourceMetadata(n *node.Node, w http.ResponseWriter, r *http.Request)
 		n.Refuse(w, r, err)
 		return
 	}
-	mcpserver.MetadataFor(r, rules, n.Deps.PublicURL).Serve(w)
+	mcpserver.MetadataFor(r, rules, n.Deps.PublicURL, gate.RequestOf(r.Context()).SelectedPrefix()).Serve(w)
 }
 
 // mcpNode implements the interfaces of mcpserver.Deps.

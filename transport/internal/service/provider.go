@@ -38,7 +38,7 @@ func (x *providers) Put(ctx context.Context, req *apiv1.PutProviderRequest) (*ap
 	if err != nil {
 		return nil, err
 	}
-	stored, _ := x.node.Gate.CurrentRules().Provider(p.Name)
+	stored, _ := x.node.Gate.CurrentRules(ctx).Provider(p.Name)
 	p.Created, p.Updated = stored.Created, stored.Updated
 	check, cancel := context.WithTimeout(ctx, wire.PollTimeout(ctx, int32(discoveryTimeout.Milliseconds())))
 	defer cancel()

@@ -24,8 +24,11 @@ func RESTDeps(n *node.Node) conductor.Deps {
 	return conductor.Deps{
 		Changes: r, Views: r, Waits: r, Polls: r, Trials: r, Gate: restGate{n.Gate}, Describe: restFault,
 		Upcoming: n.Deps.Upcoming, Node: n.ClientAddr, PeerPolls: n.Deps.PeerPolls, ClusterID: n.ClusterID, Version: n.Deps.Version, Log: n.Deps.Log,
-		Calls: &n.Calls, Refusals: &n.Refusals, Local: func() fsm.View { v, _ := n.Gate.Stale(); return n.Present(v) },
-		ServedQueues: func(ctx context.Context) map[fsm.Queue]bool { return servedQueues(ctx, n) },
+		Calls: &n.Calls, Refusals: &n.Refusals, Local: func() fsm.View { v, _ := n.Gate.Stale(context.Background()); return n.Present(v) },
+		ServedQueues: func(ctx context.Context, namespace fsm.Namespace) map[fsm.Queue]bool {
+			return servedQueues(gate.OnOwnAuthority(ctx, namespace), n)
+		},
+		Namespace: gate.NamespaceOf,
 	}
 }
 
@@ -119,7 +122,7 @@ func (r restGate) Authenticate(ctx context.Context, token string) (*access.Calle
 func (r restGate) Rules(ctx context.Context) (*access.Rules, error) { return r.g.Rules(ctx) }
 
 // LocalRules implements conductor.Gate.
-func (r restGate) LocalRules() *access.Rules { return r.g.CurrentRules() }
+func (r restGate) LocalRules(ctx context.Context) *access.Rules { return r.g.CurrentRules(ctx) }
 
 // Allows implements conductor.Gate.
 func (r restGate) Allows(ctx context.Context, p access.Permission, name string) bool {

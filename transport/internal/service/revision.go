@@ -171,7 +171,7 @@ func currentRevision(v fsm.View, kind fsm.DocumentKind, name string) fsm.Revisio
 func revise(ctx context.Context, n *node.Node, e edit) (edited, error) {
 	out, err := submit(ctx, n, e)
 	if err == nil && e.kind == fsm.DocumentTaskType && e.source != nil && !out.skipped && !out.unchanged {
-		v, _ := n.Gate.Stale()
+		v, _ := n.Gate.Stale(ctx)
 		out.warnings = replacedOptionWarnings(v, e.name, e.source)
 	}
 	return out, err

@@ -46,7 +46,7 @@ func (x *schedules) Put(ctx context.Context, req *apiv1.PutScheduleRequest) (*ap
 	if err != nil {
 		return nil, wire.ChangeError(err)
 	}
-	warnings := wireProblems(scheduleWarnings(x.node, source))
+	warnings := wireProblems(scheduleWarnings(ctx, x.node, source))
 	at, err := changed(ctx, x.node, req.RequestId, &fsm.PutSchedule{Source: source})
 	return &apiv1.PutScheduleResponse{Position: at, Warnings: warnings}, err
 }

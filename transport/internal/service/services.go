@@ -47,6 +47,7 @@ func All(n *node.Node, w *worker.Service) []Constructor {
 		constructorOf(apistub.NewAccessServiceHandler)(&accessService{n}),
 		constructorOf(apistub.NewAuditServiceHandler)(&auditService{n}),
 		constructorOf(apistub.NewProviderServiceHandler)(&providers{n}),
+		constructorOf(apistub.NewNamespaceServiceHandler)(&namespaces{n}),
 	}
 }
 

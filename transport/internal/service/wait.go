@@ -57,7 +57,7 @@ func (x *executions) StartAndWait(ctx context.Context, req *apiv1.StartAndWaitRe
 	return &apiv1.StartAndWaitResponse{
 		ExecutionId: out.Result.Exec.String(), Existing: out.Result.Repeated, DifferentInput: out.Result.Mismatch != 0,
 		Ended: resp.Ended, Execution: resp.Execution, Reached: resp.Reached, Position: resp.Position,
-		Warnings: startWarnings(x.node, body, out.Result),
+		Warnings: startWarnings(ctx, x.node, body, out.Result),
 	}, nil
 }
 

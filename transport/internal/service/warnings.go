@@ -23,11 +23,11 @@ func (r rest) Warnings(ctx context.Context, body fsm.Body) (texts []string, err 
 	var problems []def.Problem
 	switch c := body.(type) {
 	case *fsm.PutDefinition:
-		problems = registrationWarnings(r.node, c.Source)
+		problems = registrationWarnings(ctx, r.node, c.Source)
 	case *fsm.StartExecution:
-		problems = definitionWarnings(r.node, c.Definition)
+		problems = definitionWarnings(ctx, r.node, c.Definition)
 	case *fsm.PutSchedule:
-		problems = scheduleWarnings(r.node, c.Source)
+		problems = scheduleWarnings(ctx, r.node, c.Source)
 	case *fsm.PublishEvent:
 		texts = []string{payloadWarning(c.Payload)}
 	default:
@@ -74,8 +74,8 @@ func compensationWarnings(ctx context.Context, n *node.Node, by node.Caller, bod
 }
 
 // startWarnings returns the warnings for a start that has succeeded.
-func startWarnings(n *node.Node, c *fsm.StartExecution, res fsm.Result) []*apiv1.Problem {
-	found := definitionWarnings(n, c.Definition)
+func startWarnings(ctx context.Context, n *node.Node, c *fsm.StartExecution, res fsm.Result) []*apiv1.Problem {
+	found := definitionWarnings(ctx, n, c.Definition)
 	if text := fsm.StartWarning(c, res); res.Mismatch != 0 {
 		found = append(found, def.Problem{Path: "input", Message: text})
 	} else if text != "" {
@@ -85,9 +85,9 @@ func startWarnings(n *node.Node, c *fsm.StartExecution, res fsm.Result) []*apiv1
 }
 
 // registrationWarnings adds the settings that a function keeps to the warnings of its definition.
-func registrationWarnings(n *node.Node, source []byte) []def.Problem {
-	found := definitionWarnings(n, source)
-	v, _ := n.Gate.Stale()
+func registrationWarnings(ctx context.Context, n *node.Node, source []byte) []def.Problem {
+	found := definitionWarnings(ctx, n, source)
+	v, _ := n.Gate.Stale(ctx)
 	for _, name := range v.KeptSettings(source) {
 		found = append(found, def.Problem{Path: name, Message: "is omitted, so the function keeps its current value; set it to null to remove it from all versions"})
 	}
@@ -95,11 +95,11 @@ func registrationWarnings(n *node.Node, source []byte) []def.Problem {
 }
 
 // definitionWarnings finds probable mistakes in a workflow definition, which may be empty.
-func definitionWarnings(n *node.Node, source []byte) []def.Problem {
+func definitionWarnings(ctx context.Context, n *node.Node, source []byte) []def.Problem {
 	if len(source) == 0 {
 		return nil
 	}
-	v, _ := n.Gate.Stale()
+	v, _ := n.Gate.Stale(ctx)
 	return slices.Concat(def.Idle(source), exposure.Warnings(source), def.Unregistered(source, func(shape def.Shape, name string, version int32) (ok bool) {
 		if shape == def.ShapeSchema {
 			_, ok = v.Schema(name, version)
@@ -111,12 +111,12 @@ func definitionWarnings(n *node.Node, source []byte) []def.Problem {
 }
 
 // scheduleWarnings says why a schedule will not start anything once it is registered.
-func scheduleWarnings(n *node.Node, source []byte) (found []def.Problem) {
+func scheduleWarnings(ctx context.Context, n *node.Node, source []byte) (found []def.Problem) {
 	x, _ := def.ParseSchedule(source)
 	if x == nil {
 		return nil
 	}
-	v, _ := n.Gate.Stale()
+	v, _ := n.Gate.Stale(ctx)
 	if v.StaysPaused(x) {
 		found = append(found, def.Problem{Path: "paused", Message: "schedule " + strconv.Quote(x.Name) + " stays paused; resume it with `pawl schedule resume`"})
 	}

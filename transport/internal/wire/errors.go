@@ -29,6 +29,7 @@ const (
 	CodeUnavailable    fsm.Code = "unavailable"
 	CodeForeign        fsm.Code = "foreign"
 	CodeWrongCluster   fsm.Code = "wrong_cluster"
+	CodeNoNamespace    fsm.Code = "no_namespace"
 	CodeTLSRequired    fsm.Code = "tls_required"
 	CodeLateBody       fsm.Code = "late_body"
 	CodeInternal       fsm.Code = "internal"
@@ -87,6 +88,7 @@ var table = map[fsm.Code]codeMapping{
 	CodeTLSRequired:       {connect.CodeFailedPrecondition, http.StatusBadRequest, 0},
 	CodeLateBody:          {connect.CodeDeadlineExceeded, http.StatusRequestTimeout, 0},
 	CodeForeign:           {connect.CodePermissionDenied, http.StatusForbidden, 0},
+	CodeNoNamespace:       {connect.CodeFailedPrecondition, http.StatusConflict, 0},
 	CodeWrongCluster:      {connect.CodeFailedPrecondition, http.StatusConflict, 0},
 	CodeInternal:          {connect.CodeInternal, http.StatusInternalServerError, 0},
 	CodeUnauthenticated:   {connect.CodeUnauthenticated, http.StatusUnauthorized, 0},

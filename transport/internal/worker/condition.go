@@ -74,5 +74,5 @@ func (l *liveness) publishCondition() {
 		return
 	}
 	l.published = c
-	l.ws.node.Gate.SetCondition(l.ws.id, c.blocked, c.since, c.overdue)
+	l.ws.node.Gate.SetCondition(l.ws.request, l.ws.id, c.blocked, c.since, c.overdue)
 }

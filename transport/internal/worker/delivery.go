@@ -56,7 +56,7 @@ func returnLeaseLater(n *node.Node, l fsm.Leased) {
 }
 
 func fillIn(ctx context.Context, n *node.Node, l fsm.Leased) (fsm.Leased, error) {
-	v, _ := n.Gate.Stale()
+	v, _ := n.Gate.Stale(ctx)
 	if v.Index() < l.Index {
 		ctx, cancel := context.WithTimeout(ctx, settleTime)
 		defer cancel()
@@ -74,7 +74,7 @@ func ReturnLeases(n *node.Node, ls []fsm.Leased) {
 	for i := range ls {
 		l := &ls[i]
 		back := gate.Proposal{Body: &fsm.ReturnLease{Task: l.Task, Lease: l.Lease}, Internal: true}
-		n.Async(context.Background(), back, func(_ fsm.Outcome, err error) {
+		n.Async(gate.OnOwnAuthority(context.Background(), l.Task.Namespace()), back, func(_ fsm.Outcome, err error) {
 			if err != nil {
 				n.Deps.Log.Debug("failed to return a lease", "task", l.Task.String(), "err", err)
 			}

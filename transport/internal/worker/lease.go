@@ -104,6 +104,5 @@ func (ws *workStream) renewed(r renewals, i int, a reportAnswer) {
 
 // batchesRenewals reports whether the state machine returns a result for each item of an ExtendLeases.
 func batchesRenewals(n *node.Node) bool {
-	v, _ := n.Gate.Stale()
-	return v.Index() > 0 && v.Version() >= fsm.ShortLeases
+	return n.Gate.StateVersion() >= fsm.ShortLeases
 }

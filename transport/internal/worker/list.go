@@ -25,11 +25,11 @@ const (
 // List returns the workers of all nodes. A worker that polls several nodes, for example through a load
 // balancer, is listed once.
 func (w *Service) List(ctx context.Context, req *apiv1.ListWorkersRequest) (*apiv1.ListWorkersResponse, error) {
-	all, unreached := w.node.Deps.Overview.Workers(ctx)
+	all, unreached := w.node.Workers(ctx)
 	slices.SortFunc(all, func(a, b node.Worker) int {
 		return cmp.Or(strings.Compare(a.Name, b.Name), cmp.Compare(a.Silent, b.Silent), strings.Compare(a.Node, b.Node))
 	})
-	resp, leases, now := &apiv1.ListWorkersResponse{Unreached: unreached}, w.leases(), time.Now()
+	resp, leases, now := &apiv1.ListWorkersResponse{Unreached: unreached}, w.leases(ctx), time.Now()
 	var m *apiv1.Worker
 	for _, x := range all {
 		if x.Polls && x.Silent > PollerShown && leases[x.Name] == 0 {
@@ -52,21 +52,23 @@ func (w *Service) List(ctx context.Context, req *apiv1.ListWorkersRequest) (*api
 		m.Queues, m.Free, m.Rate = slices.Compact(m.Queues), m.Free+int32(x.Free), m.Rate+x.Rate
 	}
 	if req.GetClashes() {
-		v, _ := w.node.Gate.Stale()
+		v, _ := w.node.Gate.Stale(ctx)
 		resp.Clashes, resp.Conflicts = stepClashes(v, all), nameConflicts(v, all)
 	}
 	return resp, nil
 }
 
 // leases counts the leases in State by worker. A lease outlives its stream and the node that granted it.
-func (w *Service) leases() map[string]int32 {
-	v, _ := w.node.Gate.Stale()
+func (w *Service) leases(ctx context.Context) map[string]int32 {
+	v, _ := w.node.Gate.Stale(ctx)
 	held, n := map[string]int32{}, 0
 	for l := range v.HeldElsewhere(fsm.NodeID{}, 0) {
 		if n++; n > maxLeasesCounted {
 			break
 		}
-		held[l.Worker]++
+		if l.Task.Namespace() == v.Namespace() {
+			held[l.Worker]++
+		}
 	}
 	return held
 }

@@ -110,7 +110,7 @@ func (l *liveness) updateLeases() {
 	if len(leases) == 0 {
 		return
 	}
-	v, _ := ws.node.Gate.Stale()
+	v, _ := ws.node.Gate.Stale(ws.request)
 	if err := errors.Join(l.dropEndedLeases(v, leases), ws.session.adoptLocalSteps(v)); err != nil {
 		ws.node.Deps.Log.Debug("failed to check a worker's leases", "worker", ws.worker, "err", err)
 	}

@@ -38,7 +38,7 @@ func Poll(ctx context.Context, n *node.Node, spec fsm.SlotSpec, wait time.Durati
 	if err != nil {
 		return nil, err
 	}
-	n.RecordPolledSteps(&spec)
+	n.RecordPolledSteps(ctx, &spec)
 	go func() { // ends with the call
 		select {
 		case <-n.Draining:

@@ -29,7 +29,7 @@ func ServedFunctions(ctx context.Context, n *node.Node, h *apiv1.Hello) []fsm.Ca
 	if !slices.ContainsFunc(queues, fsm.Queue.HasFunctionVersion) {
 		return nil
 	}
-	v, _ := n.Gate.Stale()
+	v, _ := n.Gate.Stale(ctx)
 	callers, registered := v.ServedCallers(queues)
 	if registered {
 		return callers
@@ -71,7 +71,7 @@ func sharedQueues(h *apiv1.Hello) (queues []fsm.Queue) {
 // markOwnSteps marks the steps and compensations of a report that the reporting worker serves.
 func (ws *workStream) markOwnSteps(report *fsm.AdvanceFunction) {
 	if !report.HasAnnotations() { // During an upgrade, an annotation would add a linearizable read to each report.
-		if v, _ := ws.node.Gate.Stale(); v.Index() == 0 || v.Version() < fsm.OwnSteps {
+		if ws.node.Gate.StateVersion() < fsm.OwnSteps {
 			return
 		}
 	}

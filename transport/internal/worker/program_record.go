@@ -1,12 +1,14 @@
 package worker
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/transport/internal/gate"
 	"github.com/pawlhq/pawl/transport/internal/node"
 	"github.com/pawlhq/pawl/transport/internal/wire"
 )
@@ -22,17 +24,18 @@ const (
 
 // programRecorder keeps State's record of the program of one stream current. One goroutine owns it.
 type programRecorder struct {
-	node     *node.Node
-	program  *fsm.Program // nil if State does not record this kind of worker
-	next     time.Time    // the time of the next check
-	checks   int
-	replaced int // the consecutive checks that have found the program replaced
+	node      *node.Node
+	namespace fsm.Namespace
+	program   *fsm.Program // nil if State does not record this kind of worker
+	next      time.Time    // the time of the next check
+	checks    int
+	replaced  int // the consecutive checks that have found the program replaced
 }
 
-func newProgramRecorder(n *node.Node, h *apiv1.Hello, hasFunctions bool) *programRecorder {
-	v, _ := n.Gate.Stale()
+func newProgramRecorder(ctx context.Context, n *node.Node, h *apiv1.Hello, hasFunctions bool) *programRecorder {
+	v, _ := n.Gate.Stale(ctx)
 	isBuild := func(domain string) bool { return v.Index() > 0 && v.IsBuild(domain) }
-	return &programRecorder{node: n, program: programOf(h, hasFunctions, isBuild)}
+	return &programRecorder{node: n, namespace: gate.NamespaceOf(ctx), program: programOf(h, hasFunctions, isBuild)}
 }
 
 // programOf returns the program of a stream. It returns nil for a worker with a build, and for one that has only steps in a domain.
@@ -66,14 +69,14 @@ func (r *programRecorder) check(now time.Time) {
 	if r.program == nil || now.Before(r.next) {
 		return
 	}
-	status := r.node.ProgramStatus(r.program)
+	status := r.node.ProgramStatus(r.namespace, r.program)
 	if r.replaced++; !status.Replaced {
 		r.replaced = 0
 	}
 	r.checks++
 	// At the second check, a replaced program is the old side of a deployment that began just after its start.
 	if status.Due || status.Contested && (r.checks == 1 || r.checks == 2 && !status.Replaced) || r.replaced > maxRolloutChecks {
-		r.node.RecordProgram(r.program, r.checks == 1)
+		r.node.RecordProgram(r.namespace, r.program, r.checks == 1)
 	}
 	if r.next = now.Add(node.ProgramCheckInterval); r.checks == 1 {
 		r.next = now.Add(secondRecordDelay)

@@ -40,7 +40,7 @@ func RetryAfter(n *node.Node, millis int64) fsm.Millis {
 	if millis <= 0 {
 		return 0
 	}
-	if v, _ := n.Gate.Stale(); v.Index() == 0 || v.Version() < fsm.Policies {
+	if n.Gate.StateVersion() < fsm.Policies {
 		return 0
 	}
 	return fsm.Millis(min(millis, maxRetryAfter.Milliseconds()))
@@ -59,8 +59,7 @@ func UnusableResult(n *node.Node, f failureReport) bool {
 	if !f.GetCodeMismatch() || !f.GetUnusableResult() && !describesUnusableResult(f) {
 		return false
 	}
-	v, _ := n.Gate.Stale()
-	return v.Index() > 0 && v.Version() >= fsm.Repairs
+	return n.Gate.StateVersion() >= fsm.Repairs
 }
 
 // requestsParking returns the value of fsm.FailTask.Park. It is false while older nodes cannot read the field.
@@ -68,8 +67,7 @@ func requestsParking(n *node.Node, f *apiv1.FailReport) bool {
 	if !f.GetPark() {
 		return false
 	}
-	v, _ := n.Gate.Stale()
-	return v.Index() > 0 && v.Version() >= fsm.ForwardOnly
+	return n.Gate.StateVersion() >= fsm.ForwardOnly
 }
 
 // describesUnusableResult recognizes the code mismatch with which the SDKs of version 0.4.0 reject a result. User code
@@ -90,8 +88,7 @@ func CodeMismatch(n *node.Node, reported bool) bool {
 	if !reported {
 		return false
 	}
-	v, _ := n.Gate.Stale()
-	return v.Index() > 0 && v.Version() >= fsm.Stalls
+	return n.Gate.StateVersion() >= fsm.Stalls
 }
 
 // releaseFunction returns the command that takes a function from an ordinary worker whose result was refused. It

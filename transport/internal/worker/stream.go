@@ -42,17 +42,18 @@ type workConn = connect.BidiStream[apiv1.WorkRequest, apiv1.WorkResponse]
 // workStream is one connected worker. The handler's goroutine reads, a second one
 // writes; reports under way have none of their own when the Proposer is asynchronous.
 type workStream struct {
-	node   *node.Node
-	conn   *workConn
-	box    *wire.Outbox[reportAnswer]
-	worker string
-	lease  fsm.LeaseRequest
-	id     fsm.StreamID
-	leases <-chan fsm.Leased
-	leave  context.CancelFunc // no more tasks
-	credit atomic.Int64       // announced and not used
-	feed   *node.JournalFeed
-	reader sync.WaitGroup // of answerReads
+	request *gate.Request // selects the namespace for checks that have no context
+	node    *node.Node
+	conn    *workConn
+	box     *wire.Outbox[reportAnswer]
+	worker  string
+	lease   fsm.LeaseRequest
+	id      fsm.StreamID
+	leases  <-chan fsm.Leased
+	leave   context.CancelFunc // no more tasks
+	credit  atomic.Int64       // announced and not used
+	feed    *node.JournalFeed
+	reader  sync.WaitGroup // of answerReads
 
 	reclaimer *reclaimer
 	ownSteps  map[string]bool  // read only
@@ -105,16 +106,16 @@ func (w *Service) Work(ctx context.Context, conn *workConn) error {
 	defer cancel()
 	parked, leave := context.WithCancel(ctx)
 	defer leave()
-	ws := &workStream{node: w.node, conn: conn, box: wire.NewOutbox[reportAnswer](), worker: spec.Worker, lease: spec.Lease, leave: leave,
+	ws := &workStream{node: w.node, request: gate.RequestOf(ctx), conn: conn, box: wire.NewOutbox[reportAnswer](), worker: spec.Worker, lease: spec.Lease, leave: leave,
 		reclaimer: w.reclaimer, session: newWorkerSession(first.Hello), probe: make(chan struct{}, 1), ownSteps: ownSteps(first.Hello)}
 	if ws.id, ws.leases, err = w.node.Gate.Park(parked, spec); err != nil {
 		return wire.ChangeError(w.node.LogInternal(err))
 	}
 	ws.credit.Store(int64(spec.Credit))
-	ws.program = newProgramRecorder(w.node, first.Hello, len(spec.Functions) > 0)
+	ws.program = newProgramRecorder(ctx, w.node, first.Hello, len(spec.Functions) > 0)
 	ws.program.check(time.Now())
 	var stopFeed func()
-	ws.feed, stopFeed = w.node.Waiters.Journals.Open(spec, ws.box.Wake)
+	ws.feed, stopFeed = w.node.Waiters.Journals.Open(ctx, spec, ws.box.Wake)
 	defer stopFeed()
 
 	var writer sync.WaitGroup

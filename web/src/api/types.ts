@@ -132,6 +132,10 @@ export interface Calls {
   'Listener.List': [ListListenersRequest, ListListenersResponse]
   'Listener.Delete': [DeleteListenerRequest, DeleteListenerResponse]
   'Listener.Drop': [DropNoticesRequest, DropNoticesResponse]
+  'Namespace.List': [ListNamespacesRequest, ListNamespacesResponse]
+  'Namespace.Create': [CreateNamespaceRequest, NamespaceChangeResponse]
+  'Namespace.Update': [UpdateNamespaceRequest, NamespaceChangeResponse]
+  'Namespace.Delete': [DeleteNamespaceRequest, NamespaceChangeResponse]
   'Queue.List': [ListQueuesRequest, ListQueuesResponse]
   'Queue.Get': [GetQueueRequest, GetQueueResponse]
   'Queue.Pause': [PauseQueueRequest, PauseQueueResponse]
@@ -207,7 +211,7 @@ export interface PutProviderResponse { provider?: Provider; warnings?: string[];
 export interface ListProvidersRequest { }
 export interface ListProvidersResponse { providers?: Provider[]; }
 export interface DeleteProviderRequest { name?: string; requestId?: string; }
-export interface AuditRecord { chain?: string; number?: string; index?: string; time?: string; namespace?: string; subject?: string; tokenId?: string; source?: string; operation?: string; action?: string; target?: string; outcome?: string; count?: string; previousHash?: string; hash?: string; }
+export interface AuditRecord { chain?: string; number?: string; index?: string; time?: string; namespace?: string; subject?: string; tokenId?: string; source?: string; operation?: string; action?: string; target?: string; outcome?: string; count?: string; previousHash?: string; hash?: string; namespaceNumber?: number; }
 export interface ListAuditRecordsRequest { chain?: string; since?: string; until?: string; subject?: string; action?: string; target?: string; ascending?: boolean; limit?: number; cursor?: string; }
 export interface ListAuditRecordsResponse { records?: AuditRecord[]; cursor?: string; }
 export interface AuditStatusRequest { }
@@ -553,6 +557,14 @@ export interface DropNoticesRequest { sink?: string; }
 export interface DropNoticesResponse { position?: string; dropped?: number; }
 export interface DeleteListenerRequest { name?: string; requestId?: string; }
 export interface DeleteListenerResponse { position?: string; }
+export interface Namespace { name?: string; description?: string; maxOpen?: string; allowAddresses?: string[]; openExecutions?: string; created?: string; }
+export interface ListNamespacesRequest { }
+export interface ListNamespacesResponse { namespaces?: Namespace[]; position?: string; }
+export interface CreateNamespaceRequest { name?: string; description?: string; maxOpen?: string; allowAddresses?: string[]; dryRun?: boolean; requestId?: string; }
+export interface AddressRanges { ranges?: string[]; }
+export interface UpdateNamespaceRequest { name?: string; description?: string; maxOpen?: string; allowAddresses?: AddressRanges; dryRun?: boolean; requestId?: string; }
+export interface DeleteNamespaceRequest { name?: string; dryRun?: boolean; requestId?: string; }
+export interface NamespaceChangeResponse { position?: string; }
 export interface Queue { name?: string; type?: string; ready?: number; delayed?: number; leased?: number; paused?: boolean; oldest?: string; concurrency?: number; rate?: number; rateSeconds?: number; permits?: number; }
 export interface ListQueuesRequest { read?: Read; }
 export interface ListQueuesResponse { queues?: Queue[]; position?: string; allPaused?: boolean; }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
@@ -44,13 +45,13 @@ func recomputeHash(m *apiv1.AuditRecord) (hash access.Hash, matches bool) {
 	chain, _ := access.ParseChain(m.Chain)
 	token, _ := access.ParseTokenID(m.TokenId)
 	r := access.Record{
-		Chain: chain, Number: m.Number, Index: m.Index, Time: m.Time.AsTime().UnixMilli(), Namespace: access.DefaultNamespace,
+		Chain: chain, Number: m.Number, Index: m.Index, Time: m.Time.AsTime().UnixMilli(), Namespace: fsm.Namespace(m.NamespaceNumber),
 		Subject: access.Subject(m.Subject), Token: token, Source: m.Source, Operation: m.Operation, Action: m.Action,
 		Target: m.Target, Outcome: m.Outcome, Count: m.Count, Previous: parseAuditHash(m.PreviousHash),
 	}
 	hash = r.Sum()
 	// The conversion above drops invalid values, so a change to such a value would not change the hash.
-	exact := token.String() == m.TokenId && m.Namespace == access.DefaultNamespaceName && hex.EncodeToString(r.Previous[:]) == m.PreviousHash &&
+	exact := token.String() == m.TokenId && (m.Namespace == fsm.DefaultNamespaceName) == (m.NamespaceNumber == 0) && hex.EncodeToString(r.Previous[:]) == m.PreviousHash &&
 		m.Time.GetNanos()%1e6 == 0
 	return hash, exact && hex.EncodeToString(hash[:]) == m.Hash
 }

@@ -46,10 +46,12 @@ type AuditRecord struct {
 	// The number of refused calls that a record of the chain "denied" stands for.
 	Count uint64 `protobuf:"varint,13,opt,name=count,proto3" json:"count,omitempty"`
 	// The SHA-256 of the preceding record and of this record, in hexadecimal digits.
-	PreviousHash  string `protobuf:"bytes,14,opt,name=previous_hash,json=previousHash,proto3" json:"previous_hash,omitempty"`
-	Hash          string `protobuf:"bytes,15,opt,name=hash,proto3" json:"hash,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	PreviousHash string `protobuf:"bytes,14,opt,name=previous_hash,json=previousHash,proto3" json:"previous_hash,omitempty"`
+	Hash         string `protobuf:"bytes,15,opt,name=hash,proto3" json:"hash,omitempty"`
+	// The number of the namespace, which the hash covers; 0 for "default".
+	NamespaceNumber uint32 `protobuf:"varint,16,opt,name=namespace_number,json=namespaceNumber,proto3" json:"namespace_number,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *AuditRecord) Reset() {
@@ -185,6 +187,13 @@ func (x *AuditRecord) GetHash() string {
 		return x.Hash
 	}
 	return ""
+}
+
+func (x *AuditRecord) GetNamespaceNumber() uint32 {
+	if x != nil {
+		return x.NamespaceNumber
+	}
+	return 0
 }
 
 type ListAuditRecordsRequest struct {
@@ -631,7 +640,7 @@ var File_pawl_api_v1_audit_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_audit_proto_rawDesc = "" +
 	"\n" +
-	"\x17pawl/api/v1/audit.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\xa3\x03\n" +
+	"\x17pawl/api/v1/audit.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\xce\x03\n" +
 	"\vAuditRecord\x12\x14\n" +
 	"\x05chain\x18\x01 \x01(\tR\x05chain\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x14\n" +
@@ -648,7 +657,8 @@ const file_pawl_api_v1_audit_proto_rawDesc = "" +
 	"\aoutcome\x18\f \x01(\tR\aoutcome\x12\x14\n" +
 	"\x05count\x18\r \x01(\x04R\x05count\x12#\n" +
 	"\rprevious_hash\x18\x0e \x01(\tR\fpreviousHash\x12\x12\n" +
-	"\x04hash\x18\x0f \x01(\tR\x04hash\"\xa9\x02\n" +
+	"\x04hash\x18\x0f \x01(\tR\x04hash\x12)\n" +
+	"\x10namespace_number\x18\x10 \x01(\rR\x0fnamespaceNumber\"\xa9\x02\n" +
 	"\x17ListAuditRecordsRequest\x12\x14\n" +
 	"\x05chain\x18\x01 \x01(\tR\x05chain\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x120\n" +

@@ -462,6 +462,20 @@ type ListenerServiceClient interface {
 	Drop(ctx context.Context, req *v1.DropNoticesRequest) (*v1.DropNoticesResponse, error)
 }
 
+// NamespaceServiceClient is a client for the pawl.api.v1.NamespaceService service.
+type NamespaceServiceClient interface {
+	// List returns the namespaces in which the caller has a permission, ordered by name. A caller with
+	// cluster.read gets all.
+	List(ctx context.Context, req *v1.ListNamespacesRequest) (*v1.ListNamespacesResponse, error)
+	// Create creates an empty namespace. Errors: already_exists.
+	Create(ctx context.Context, req *v1.CreateNamespaceRequest) (*v1.NamespaceChangeResponse, error)
+	// Update changes the settings that the request has, also those of "default". Errors: not_found.
+	Update(ctx context.Context, req *v1.UpdateNamespaceRequest) (*v1.NamespaceChangeResponse, error)
+	// Delete deletes an empty namespace with its accounts and grants. Errors: not_found, and conflict
+	// with a list of the remaining contents.
+	Delete(ctx context.Context, req *v1.DeleteNamespaceRequest) (*v1.NamespaceChangeResponse, error)
+}
+
 // QueueServiceClient is a client for the pawl.api.v1.QueueService service.
 type QueueServiceClient interface {
 	// List returns all queues, ordered by name.
