@@ -51,13 +51,18 @@ type router struct {
 	credentials *credentials
 	nodes       *nodes
 	log         *slog.Logger
+	namespace   string // empty if the client selects none
 }
 
 // Do sends the request.
 func (r *router) Do(req *http.Request) (*http.Response, error) {
 	id, refusal := r.nodes.expectedCluster(req.Context())
 	noTarget, _ := req.Context().Value(targetKey{}).(*Error)
-	if e := cmp.Or(refusal, noTarget); e != nil {
+	var unconfirmed *Error
+	if r.needsConfirmation(req.URL.Path) { // The client has adopted another cluster since the caller's own check.
+		unconfirmed = &Error{Code: codeUnreachable, Message: "the development server has restarted", Definite: true}
+	}
+	if e := cmp.Or(refusal, noTarget, unconfirmed); e != nil {
 		if req.Body != nil {
 			_ = req.Body.Close() // unblocks the sender of a stream
 		}
@@ -72,6 +77,9 @@ func (r *router) Do(req *http.Request) (*http.Response, error) {
 	req.URL, req.Host = &u, n.host
 	if id != "" {
 		req.Header.Set(clusterHeader, id)
+	}
+	if r.namespace != "" {
+		req.Header.Set(namespaceHeader, r.namespace)
 	}
 	sendWhole(req)
 	resp, err := r.sendWithHeaderTimeout(req, n)
@@ -203,6 +211,10 @@ func (c *caller) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 		unknown, renewed, began := false, false, time.Now()
 		var reason retryReason
 		for tries := 0; ; tries++ {
+			if e := c.client.confirmNamespace(ctx, req.Spec().Procedure); e != nil {
+				e.Definite = !unknown
+				return nil, e
+			}
 			credentials := c.client.credentials.get()
 			resp, e := c.try(ctx, t.limitOf(tries, req), &t, next, req)
 			if e == nil {
@@ -213,7 +225,7 @@ func (c *caller) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 			if ctx.Err() != nil {
 				return nil, gaveUp(ctx, reason.err, unknown)
 			}
-			if e.Code == codeWrongCluster || e.Code == codeTLSRequired || isDenial(e) { // that node cannot know the outcome of earlier tries
+			if e.Code == codeWrongCluster || e.Code == codeTLSRequired || e.Code == codeNoNamespace || isDenial(e) { // that node cannot know the outcome of earlier tries
 				e.Definite = !unknown
 			}
 			if e.Code == codeUnauthenticated && !renewed && c.client.credentials.renewed(credentials) {
@@ -333,6 +345,11 @@ func (c *caller) note(n *node, err error, own bool) *Error {
 func (c *caller) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {
 	return func(ctx context.Context, spec connect.Spec) connect.StreamingClientConn {
 		n, e := c.pickVerified(ctx)
+		if e == nil {
+			once, cancel := context.WithTimeout(ctx, tryTime) // The holder of the stream retries.
+			e = c.client.confirmNamespace(once, spec.Procedure)
+			cancel()
+		}
 		if e == nil && spec.StreamType == connect.StreamTypeBidi && n.unaryOnly.Load() {
 			if !n.warned.Swap(true) {
 				c.client.log.Info("the path to the node does not support HTTP/2 streams; polling instead", "address", n.host)

@@ -67,6 +67,7 @@ type Client struct {
 	access       apiv1client.AccessServiceClient
 	providers    apiv1client.ProviderServiceClient
 	audit        apiv1client.AuditServiceClient
+	namespaces   apiv1client.NamespaceServiceClient
 }
 
 // Option configures a Client.
@@ -81,6 +82,7 @@ type options struct {
 	log   *slog.Logger
 
 	keepaliveTimeout *time.Duration // nil if no option sets it
+	namespace        *string        // nil if no option sets it
 
 	token     func() (string, error) // nil without a token
 	renewable bool                   // the token can change
@@ -156,6 +158,10 @@ func newClient(opts []Option) (*Client, error) {
 			o.addrs = []string{defaultAddr}
 		}
 	}
+	namespace, err := o.selectedNamespace()
+	if err != nil {
+		return nil, err
+	}
 	ns, err := newNodes(o.addrs, security{token: o.token != nil, tlsFiles: o.caFile != "" || o.certFile != ""})
 	if err != nil {
 		return nil, err
@@ -168,7 +174,7 @@ func newClient(opts []Option) (*Client, error) {
 	if c.credentials, err = newCredentials(ns, &o); err != nil {
 		return nil, err
 	}
-	c.connect()
+	c.connect(namespace)
 	return c, nil
 }
 
@@ -193,9 +199,9 @@ func newTransport(ns *nodes, o *options, config *tls.Config) *http.Transport {
 	}
 }
 
-func (c *Client) connect() {
+func (c *Client) connect(namespace string) {
 	const base = "http://pawl" // the router puts the node's address in its place
-	via := &router{credentials: c.credentials, nodes: c.nodes, log: c.log}
+	via := &router{credentials: c.credentials, nodes: c.nodes, log: c.log, namespace: namespace}
 	look := apistub.NewClusterServiceClient(via, base)
 	c.router, c.caller = via, &caller{client: c, nodes: c.nodes, look: look, outage: c.outage}
 	opts := connect.WithClientOptions(
@@ -223,6 +229,7 @@ func (c *Client) connect() {
 	c.access = apistub.NewAccessServiceClient(via, base, opts)
 	c.providers = apistub.NewProviderServiceClient(via, base, opts)
 	c.audit = apistub.NewAuditServiceClient(via, base, opts)
+	c.namespaces = apistub.NewNamespaceServiceClient(via, base, opts)
 }
 
 // locate waits until a node answers; its answer names the leader if there is one.
@@ -298,3 +305,6 @@ func (c *Client) Providers() apiv1client.ProviderServiceClient { return c.provid
 
 // Audit returns the raw client for the audit log; see Definitions.
 func (c *Client) Audit() apiv1client.AuditServiceClient { return c.audit }
+
+// Namespaces returns the raw NamespaceService client; see Definitions.
+func (c *Client) Namespaces() apiv1client.NamespaceServiceClient { return c.namespaces }

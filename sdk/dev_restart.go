@@ -66,7 +66,7 @@ func (ns *nodes) followRestart(n *node, expected, id string, development bool) b
 	if !ns.development || !development || !n.given || expected != ns.cluster { // A late response must not undo a switch.
 		return false
 	}
-	ns.cluster = id
+	ns.cluster, ns.namespaces = id, false
 	ns.restarts++
 	for _, other := range ns.all {
 		other.verified, other.foreign = false, ""

@@ -39,6 +39,11 @@ var (
 	// ErrTLS: the TLS settings of the client and the nodes do not match. The message names the setting
 	// to change. Once a node has responded, a failed handshake is retried and counts as ErrUnavailable.
 	ErrTLS = errors.New("TLS configuration error")
+	// ErrNoNamespace: the selected namespace does not exist, or has been deleted.
+	ErrNoNamespace = errors.New("no such namespace")
+	// ErrQuotaExceeded: a start was refused because the namespace has reached its quota of open executions.
+	// Nothing was started, and the client does not retry. The error also matches ErrOverloaded.
+	ErrQuotaExceeded = errors.New("quota exceeded")
 )
 
 // Error codes that this package produces itself. All others come from the cluster.
@@ -49,6 +54,8 @@ const (
 	codeTLS           = "tls"           // the handshake failed
 	codeUnimplemented = "unimplemented" // the node is too old for the call
 	codeNoStreams     = "no_streams"    // functions cannot run over the polling fallback
+
+	codeNamespacesUnsupported = "namespaces_unsupported" // the cluster would ignore the namespace
 )
 
 // Error codes of the cluster that change how the client retries.
@@ -56,6 +63,7 @@ const (
 	codeUnauthenticated  = "unauthenticated"
 	codePermissionDenied = "permission_denied"
 	codeTLSRequired      = "tls_required"
+	codeNoNamespace      = "no_namespace"
 )
 
 // Error is the error type of all calls in this package, including those of the raw clients.
@@ -113,8 +121,10 @@ func (e *Error) Is(target error) bool {
 		return !e.Definite
 	case ErrOverloaded: // It guarantees that no attempt was applied.
 		return kinds[e.Code] == target && e.Definite
+	case ErrQuotaExceeded:
+		return e.Code == "exhausted" && e.Field == quotaField
 	case ErrNotFound, ErrAlreadyExists, ErrConflict, ErrUnavailable, ErrLeaseLost, ErrWrongCluster,
-		ErrUnauthenticated, ErrPermissionDenied, ErrTLS:
+		ErrUnauthenticated, ErrPermissionDenied, ErrTLS, ErrNoNamespace:
 		return kinds[e.Code] == target
 	}
 	return false
@@ -143,6 +153,7 @@ var kinds = map[string]error{
 	codePermissionDenied: ErrPermissionDenied,
 	codeTLS:              ErrTLS,
 	codeTLSRequired:      ErrTLS,
+	codeNoNamespace:      ErrNoNamespace,
 }
 
 // passes reports whether e is retryable. It covers every code that docs/codes.md marks with "Retry".

@@ -21,6 +21,7 @@ const (
 	featureInlineSteps           = "inline_steps"
 	featureInteraction           = "interaction"
 	featureMessageOrder          = "message_order"
+	featureNamespaces            = "namespaces"
 	featureRepairs               = "repairs"
 	featureRequestContext        = "request_context"
 	featureRerunAllLater         = "rerun_all_later"
@@ -46,6 +47,11 @@ func (c *Client) require(ctx context.Context, feature string) error {
 	if known := c.features.Load(); known != nil && slices.Contains(*known, feature) {
 		return nil
 	}
+	return c.awaitFeature(ctx, feature)
+}
+
+// awaitFeature is require without the cached list of features.
+func (c *Client) awaitFeature(ctx context.Context, feature string) error {
 	pause := backoff{first: reconnectFirst, most: pauseMost}
 	var firstResponse time.Time
 	for {

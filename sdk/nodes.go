@@ -60,6 +60,7 @@ type nodes struct {
 	cluster     string // id of the cluster that answered first
 	development bool   // that cluster is a development server
 	restarts    int    // the times that a new development server has replaced it
+	namespaces  bool   // that cluster has confirmed that it supports namespaces
 }
 
 func newNodes(addrs []string, s security) (*nodes, error) {

@@ -1,0 +1,108 @@
+package pawl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+
+	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
+)
+
+// A server of version 0.5.0 or earlier ignores the namespace header, and would write to the default namespace.
+// A client with another namespace therefore sends no scoped request until its cluster has listed featureNamespaces.
+
+const (
+	namespaceHeader  = "Pawl-Namespace"
+	defaultNamespace = "default"
+	// quotaField is the Error.Field of a start that the quota of the namespace has refused.
+	quotaField = "max_open"
+)
+
+var namespacePattern = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
+
+// WithNamespace selects the namespace of all calls and workers of the client. The default is PAWL_NAMESPACE.
+// With an empty name, the cluster uses the namespace of the caller's account, or else "default".
+//
+// Dial rejects an invalid name, but does not check that the namespace exists. Calls fail with ErrNoNamespace
+// if it does not, and with errors.ErrUnsupported if the cluster is too old for namespaces.
+func WithNamespace(name string) Option { return func(o *options) { o.namespace = &name } }
+
+// Namespace returns the name that WithNamespace or PAWL_NAMESPACE has selected, or "".
+func (c *Client) Namespace() string { return c.router.namespace }
+
+// selectedNamespace returns the name from the option or the environment, or "".
+func (o *options) selectedNamespace() (string, error) {
+	source, name := "PAWL_NAMESPACE", os.Getenv("PAWL_NAMESPACE")
+	if o.namespace != nil {
+		source, name = "namespace", *o.namespace
+	}
+	if name != "" && !namespacePattern.MatchString(name) {
+		return "", fmt.Errorf("%s: found %q, want 1 to 63 lower-case letters, digits or hyphens, with no hyphen at the start or end", source, name)
+	}
+	return name, nil
+}
+
+// needsConfirmation reports whether a request for the path must wait until the cluster has confirmed the namespace.
+func (r *router) needsConfirmation(path string) bool {
+	if r.namespace == "" || r.namespace == defaultNamespace {
+		return false
+	}
+	return path != apiv1client.FunctionServiceFeaturesProcedure && !isGlobal(path) && !r.nodes.supportsNamespaces()
+}
+
+// isGlobal reports whether an operation concerns the whole cluster, and so ignores the namespace.
+func isGlobal(procedure string) bool {
+	switch procedure {
+	case apiv1client.ClusterServiceActivityProcedure:
+		return false
+	case apiv1client.RetentionServiceEraseProcedure, apiv1client.RetentionServiceSetMemoryProcedure,
+		apiv1client.AccessServiceLogoutProcedure, apiv1client.AccessServiceReportProcedure, apiv1client.AccessServiceSetModeProcedure,
+		apiv1client.AccessServicePutRoleProcedure, apiv1client.AccessServiceDeleteRoleProcedure,
+		apiv1client.AuditServiceSetSinkProcedure, apiv1client.AuditServiceStatusProcedure:
+		return true
+	}
+	service, _, _ := strings.Cut(strings.TrimPrefix(procedure, "/pawl.api.v1."), "/")
+	return service == "ClusterService" || service == "NamespaceService" || service == "ProviderService"
+}
+
+// confirmNamespace returns an error if the cluster would ignore the namespace of a request for the path.
+// The error is definite, because that request has not been sent.
+func (c *Client) confirmNamespace(ctx context.Context, path string) *Error {
+	for c.router.needsConfirmation(path) {
+		asked := c.nodes.generation()
+		err := c.awaitFeature(ctx, featureNamespaces)
+		if errors.Is(err, errors.ErrUnsupported) {
+			return &Error{Code: codeNamespacesUnsupported, Definite: true, cause: errors.ErrUnsupported,
+				Message: fmt.Sprintf("the cluster does not support namespaces; namespace %q needs Pawl 0.6.0 or later on every server", c.Namespace())}
+		}
+		if err != nil {
+			return fault(err)
+		}
+		asked.confirmNamespaces()
+	}
+	return nil
+}
+
+// confirmNamespaces records that the cluster of g supports namespaces, unless another cluster has replaced it.
+func (g generation) confirmNamespaces() {
+	g.nodes.mu.Lock()
+	defer g.nodes.mu.Unlock()
+	if g.restarts == g.nodes.restarts {
+		g.nodes.namespaces = true
+	}
+}
+
+func (ns *nodes) supportsNamespaces() bool {
+	ns.mu.Lock()
+	defer ns.mu.Unlock()
+	return ns.namespaces
+}
+
+// isNamespaceError reports whether the client's namespace cannot be used. A retry does not help.
+func isNamespaceError(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && (e.Code == codeNoNamespace || e.Code == codeNamespacesUnsupported)
+}
