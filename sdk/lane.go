@@ -112,7 +112,7 @@ func (l *lane) run(ctx context.Context) error {
 		l.cancelJobs(ErrLeaseLost)
 		return ErrAbandon
 	}
-	if errors.Is(err, ErrWrongCluster) || isDenial(err) { // nobody can accept the results
+	if errors.Is(err, ErrWrongCluster) || isDenial(err) || isNamespaceError(err) { // nobody can accept the results
 		l.cancelJobs(ErrLeaseLost)
 		refusal := *fault(err)
 		refusal.Definite = true // the error concerns the worker, not one of its reports
@@ -210,7 +210,7 @@ func refused(err error) bool {
 	}
 	switch e.Code {
 	case "malformed", codeWrongCluster, connect.CodeUnimplemented.String(), connect.CodeInvalidArgument.String(),
-		codeUnauthenticated, codePermissionDenied, codeTLSRequired, codeNoStreams:
+		codeUnauthenticated, codePermissionDenied, codeTLSRequired, codeNoStreams, codeNoNamespace, codeNamespacesUnsupported:
 		return true
 	}
 	return false

@@ -7,8 +7,6 @@ import (
 	"os"
 	"regexp"
 	"strings"
-
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 )
 
 // A server of version 0.5.0 or earlier ignores the namespace header, and would write to the default namespace.
@@ -17,6 +15,7 @@ import (
 const (
 	namespaceHeader  = "Pawl-Namespace"
 	defaultNamespace = "default"
+	procedurePrefix  = "/pawl.api.v1."
 	// quotaField is the Error.Field of a start that the quota of the namespace has refused.
 	quotaField = "max_open"
 )
@@ -50,21 +49,20 @@ func (r *router) needsConfirmation(path string) bool {
 	if r.namespace == "" || r.namespace == defaultNamespace {
 		return false
 	}
-	return path != apiv1client.FunctionServiceFeaturesProcedure && !isGlobal(path) && !r.nodes.supportsNamespaces()
+	return path != procedurePrefix+"FunctionService/Features" && !isGlobal(path) && !r.nodes.supportsNamespaces()
 }
 
 // isGlobal reports whether an operation concerns the whole cluster, and so ignores the namespace.
 func isGlobal(procedure string) bool {
-	switch procedure {
-	case apiv1client.ClusterServiceActivityProcedure:
+	name := strings.TrimPrefix(procedure, procedurePrefix)
+	switch name {
+	case "ClusterService/Activity":
 		return false
-	case apiv1client.RetentionServiceEraseProcedure, apiv1client.RetentionServiceSetMemoryProcedure,
-		apiv1client.AccessServiceLogoutProcedure, apiv1client.AccessServiceReportProcedure, apiv1client.AccessServiceSetModeProcedure,
-		apiv1client.AccessServicePutRoleProcedure, apiv1client.AccessServiceDeleteRoleProcedure,
-		apiv1client.AuditServiceSetSinkProcedure, apiv1client.AuditServiceStatusProcedure:
+	case "RetentionService/Erase", "RetentionService/SetMemory", "AuditService/SetSink", "AuditService/Status",
+		"AccessService/Logout", "AccessService/Report", "AccessService/SetMode", "AccessService/PutRole", "AccessService/DeleteRole":
 		return true
 	}
-	service, _, _ := strings.Cut(strings.TrimPrefix(procedure, "/pawl.api.v1."), "/")
+	service, _, _ := strings.Cut(name, "/")
 	return service == "ClusterService" || service == "NamespaceService" || service == "ProviderService"
 }
 

@@ -223,7 +223,8 @@ func (s *Session) run(ctx context.Context) {
 			if time.Since(began) > reconnectMost {
 				pause.reset()
 			}
-			if errors.Is(err, ErrPermissionDenied) || errors.Is(err, ErrUnauthenticated) && !s.client.credentials.renewed(credentials) {
+			if errors.Is(err, ErrPermissionDenied) || isNamespaceError(err) ||
+				errors.Is(err, ErrUnauthenticated) && !s.client.credentials.renewed(credentials) {
 				stop(err)
 			} else if err != nil && ctx.Err() == nil {
 				s.client.log.Warn("session stream failed; reconnecting", "err", err)

@@ -315,8 +315,9 @@ func (w *Worker) add(h *handler) {
 // returned to their queue.
 //
 // Run returns nil after a graceful shutdown. It returns an error if the cluster rejects the
-// worker, if the client's addresses now lead to another cluster (ErrWrongCluster), or if handlers
-// outlive the drain timeout. Their tasks are dispatched again when their leases expire.
+// worker, if the client's addresses now lead to another cluster (ErrWrongCluster), if its namespace does not
+// exist (ErrNoNamespace), or if handlers outlive the drain timeout. Their tasks are dispatched again when their
+// leases expire.
 // It also returns an error if a declaration is invalid, or needs a newer cluster (errors.ErrUnsupported).
 // After a restart of "pawl dev", Run abandons its tasks and serves the new cluster.
 //
