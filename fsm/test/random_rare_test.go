@@ -29,6 +29,9 @@ func (c *chaos) applyRareCommands() {
 	apply(&command.PauseDispatch{}, &command.PauseDispatch{Resume: true})
 	apply(&command.AcceptLoss{From: 1, To: 2})
 
+	settings := access.NamespaceSettings{Name: name, MaxOpen: 1}
+	apply(&command.CreateNamespace{Settings: settings}, &command.UpdateNamespace{Settings: settings, SetsMaxOpen: true}, &command.DeleteNamespace{Name: name})
+
 	binding := access.Binding{Subject: access.AccountSubject(name), Role: "viewer"}
 	apply(&command.PutAccount{Account: access.Account{Name: name}}, &command.PutBinding{Binding: binding}, &command.DeleteBinding{Binding: binding},
 		testToken(9, binding.Subject), &command.SetTokenStatus{ID: 9, Disabled: true})

@@ -36,6 +36,7 @@ type twin struct {
 	restoreEvery uint64
 	keyOwners    map[command.WorkID]types.TaskID // see checkKeys
 	ledger       *spanLedger                     // checks the spans, unless it is nil
+	namespace    types.Namespace                 // see in
 }
 
 func newTwin(t testing.TB) *twin {
@@ -54,6 +55,7 @@ func (w *twin) begin(a, b *state.State) {
 // follow goes on with another second machine. It packs or spills every record that rests.
 func (w *twin) follow(b *state.State) {
 	w.b = b
+	b.Enter(w.namespace)
 	w.watch(b)
 	archive.ConfigurePacking(b, store.Packing{Inline: 16})
 }
@@ -102,19 +104,19 @@ func (w *twin) apply(e *command.Entry) *state.Applied {
 			w.t.Fatalf("command %T is not valid: %v", c.Body, err)
 		}
 	}
-	bytes := e.AppendTo(nil)
+	bytes := w.scoped(e).AppendTo(nil)
 	if w.seen != nil {
 		w.seen(bytes)
 	}
 	executions := w.a.Executions.Len()
-	out := apply.Entry(w.a, w.index, w.decode(bytes))
+	out := w.applyTo(w.a, bytes)
 	if w.b == nil { // The test uses a single State, without the checks below.
 		if w.told != nil {
 			w.told(out)
 		}
 		return out
 	}
-	other := apply.Entry(w.b, w.index, w.decode(bytes))
+	other := w.applyTo(w.b, bytes)
 	if w.index%5 == 0 { // Alternate between spilling single payloads and whole records.
 		archive.ConfigurePacking(w.b, store.Packing{Inline: [...]int{16, state.LargePayload}[w.index%2]})
 	}
@@ -166,6 +168,13 @@ func (w *twin) apply(e *command.Entry) *state.Applied {
 		w.events = append(w.events, out.Events...)
 	}
 	return out
+}
+
+func (w *twin) applyTo(s *state.State, entry []byte) *state.Applied {
+	w.t.Helper()
+	s.Enter(types.DefaultNamespace)
+	defer s.Enter(w.namespace)
+	return apply.Entry(s, w.index, w.decode(entry))
 }
 
 func (w *twin) decode(b []byte) *command.Entry {
