@@ -156,6 +156,15 @@ var redirects = map[string]string{
 	"/docs/guarantees#mistakes-that-pawl-cannot-detect": "/docs/guarantees#limits",
 	"/docs/guarantees#retrying-parents-and-children":    "/docs/repair#parents-and-children",
 	"/docs/guarantees#underlying-rules":                 "/docs/guarantees#rules",
+
+	"/docs/upgrades#differences-in-older-releases": "/docs/upgrades#upgrading-from-030-or-earlier",
+	"/docs/upgrades#features-of-030":               "/docs/upgrades#upgrading-from-030-or-earlier",
+	"/docs/upgrades#upgrading-from-010":            "/docs/upgrades#upgrading-from-030-or-earlier",
+	"/docs/upgrades#upgrading-from-020-or-earlier": "/docs/upgrades#upgrading-from-030-or-earlier",
+
+	"/docs/functions#rolling-back": "/docs/changing-code#rolling-back",
+
+	"/docs/quickstart/json#next": "/docs/workflow-language",
 }
 
 // movedSections returns a link for each section that has moved from a page. Browsers do not send the anchor, so the
