@@ -145,7 +145,10 @@ func everyCommand() []*command.Command {
 		&command.Command{Body: &command.CompensateExecution{Exec: id, Run: []uint32{2, 5}, Dismiss: []uint32{3}}},
 		&command.Command{Body: &command.ResolveCall{Exec: id, Ref: "pay", Action: command.ResolveResult, Result: []byte(`{}`)}},
 		&command.Command{Body: &command.ResolveCall{Exec: id, Serial: 2, Action: command.ResolveError, Error: "closed"}},
-		&command.Command{Body: &command.AdvanceFunction{Task: task, Lease: 7, Protocol: 2, Rules: command.Rules06, Strict: true, Clock: 5, Calls: []command.Call{raising(localStep("a"))}}})
+		&command.Command{Body: &command.AdvanceFunction{Task: task, Lease: 7, Protocol: 2, Rules: command.Rules06, Strict: true, Clock: 5, Calls: []command.Call{raising(localStep("a"))}}},
+		&command.Command{Body: &command.CreateNamespace{Settings: access.NamespaceSettings{Name: "a", MaxOpen: 5, AllowAddresses: []string{"10.0.0.0/8"}}}},
+		&command.Command{Body: &command.UpdateNamespace{Settings: access.NamespaceSettings{Name: "a", Description: "d"}, SetsDescription: true}},
+		&command.Command{Body: &command.DeleteNamespace{Name: "a", CheckedAt: 7}}, command.NewCommand(types.FirstNamespace, &command.PauseQueue{Queue: "a"}))
 }
 
 var referenceKey = &command.ReferenceKey{Name: "enc:k", Value: "key"}

@@ -21,7 +21,7 @@ var derived = []string{
 	"Answer].val.rest.Task", "Answer].val.serial", "Answer.rest.Task", "Answer.serial", // two forms of one field
 	"Lines[0].N",                    // its place among the record's lines
 	"ZoneRules].key", "Member].key", // the name in the value
-	"Account].key", "Token].key", "Role].key", "Binding].key", "Provider].key", "Record].key",
+	"Account].key", "Token].key", "Role].key", "Binding].key", "Provider].key", "Record].key", "NamespaceRow].key",
 	"Segment.From", "Groups[0].Expir", // the key; derived from the rules
 }
 

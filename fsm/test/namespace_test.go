@@ -1,6 +1,7 @@
 package fsm_test
 
 import (
+	"encoding/hex"
 	"reflect"
 	"slices"
 	"testing"
@@ -45,7 +46,9 @@ func (w *twin) scoped(e *command.Entry) *command.Entry {
 	own.Commands, own.Offers, own.Polls, own.Seen = nil, slices.Clone(e.Offers), slices.Clone(e.Polls), types.ScopeAll(w.namespace, e.Seen)
 	for _, c := range e.Commands {
 		stamped := *c
-		if command.DeclarationOf(c.Body).Reach == command.InNamespace {
+		issue, issues := c.Body.(*command.IssueToken)
+		isLogin := issues && issue.Token.IsLogin()
+		if command.DeclarationOf(c.Body).Reach == command.InNamespace && !isLogin {
 			stamped.Stamp.Namespace = w.namespace
 		}
 		own.Commands = append(own.Commands, &stamped)
@@ -58,7 +61,6 @@ func (w *twin) scoped(e *command.Entry) *command.Entry {
 	}
 	return &own
 }
-
 
 func TestRandomHistoriesInANamespaceLeaveTheOthersEmpty(t *testing.T) {
 	first := seed.Of(t)
@@ -74,6 +76,9 @@ func TestRandomHistoriesInANamespaceLeaveTheOthersEmpty(t *testing.T) {
 		c.rest()
 		for _, n := range []types.Namespace{types.DefaultNamespace, other} {
 			for _, x := range reflectedTables() {
+				if _, shared := reflect.TypeFor[state.ClusterTables]().FieldByName(x.Name); shared {
+					continue
+				}
 				if rows := x.in(c.a.In(n)).MethodByName("Len").Call(nil)[0].Int(); rows > 0 {
 					t.Fatalf("PAWL_SEED=%d: got %d rows in %s of namespace %d, want none", first, rows, x.Name, n)
 				}
@@ -242,4 +247,17 @@ func TestGrantsAndAccountsStayInTheirNamespace(t *testing.T) {
 	if accounts, bindings := w.a.Accounts.Len(), w.a.Bindings.Len(); accounts != 3 || bindings != 2 {
 		t.Errorf("got %d accounts and %d bindings after the deletion, want 3 and 2", accounts, bindings)
 	}
+}
+
+func TestBytesOfNamespacesAreForEver(t *testing.T) {
+	w := newTwinWithSecret(t, 1)
+	w.in(w.createNamespace("a")).define(workflowWith("pay", "", plainStep("charge")))
+	w.must(&command.StartExecution{Name: "pay", Key: "order-1"})
+	lines := []string{"key " + w.mustPoll("charge").Key.String(), "digest " + w.a.Digest().String()}
+	for table := range view.Snapshot(w.a).Tables() {
+		for row := range table.Rows {
+			lines = append(lines, hex.EncodeToString(row))
+		}
+	}
+	golden(t, "namespaces.golden", lines)
 }

@@ -74,9 +74,9 @@ type reflectedTable struct {
 
 // reflectedTables recognises a table by its method Get.
 var reflectedTables = sync.OnceValue(func() (all []reflectedTable) {
-	for _, field := range reflect.VisibleFields(reflect.TypeFor[state.Tables]()) {
+	for _, field := range reflect.VisibleFields(reflect.TypeFor[state.State]()) {
 		get, ok := reflect.PointerTo(field.Type).MethodByName("Get")
-		if !ok {
+		if !ok || field.Anonymous {
 			continue
 		}
 		row := get.Type.Out(0)
@@ -100,7 +100,7 @@ func execIDsIn(key reflect.Type, index []int) (found [][]int) {
 
 // in returns a pointer to the table of a State.
 func (x reflectedTable) in(s *state.State) reflect.Value {
-	return reflect.NewAt(x.Type, reflect.ValueOf(&s.Tables).Elem().FieldByIndex(x.Index).Addr().UnsafePointer())
+	return reflect.NewAt(x.Type, reflect.ValueOf(s).Elem().FieldByIndex(x.Index).Addr().UnsafePointer())
 }
 
 func (x reflectedTable) spills(s *state.State) bool {

@@ -149,7 +149,7 @@ func (c *chaos) setUp() {
 		c.met.done["*command.SetClusterSize"]++
 	}
 	if c.a.Since(command.Version5) {
-		for _, p := range (&command.Command{Body: &command.PutVariable{Name: "B", Value: "v"}}).Pieces(command.RequestID{1}) {
+		for _, p := range command.NewCommand(c.namespace, &command.PutVariable{Name: "B", Value: "v"}).Pieces(command.RequestID{1}) {
 			c.must(p.Body)
 			c.met.done[fmt.Sprintf("%T", p.Body)]++
 		}
