@@ -133,7 +133,6 @@ var redirects = map[string]string{
 	"/docs/functions#policies":                             "/docs/policies",
 	"/docs/functions#secrets":                              "/docs/reference/functions#secrets",
 	"/docs/functions#shielding-clean-up-calls":             "/docs/compensation#shielding-clean-up-calls",
-	"/docs/guarantees#how-this-is-tested":                  "/docs/internals/sdk-checks#the-ledger-test",
 	"/docs/requests#changing-code":                         "/docs/requests#changing-a-rule",
 	"/docs/requests#lifecycle":                             "/docs/reference/messages#request-lifecycle",
 	"/docs/requests#permissions":                           "/docs/requests#other-senders",
@@ -153,10 +152,6 @@ var redirects = map[string]string{
 	"/docs/policies#rules-for-each-way-to-start-or-resume": "/docs/reference/policies#rules-for-each-way-to-start-or-resume",
 	"/docs/recordings#rerunning-with-a-result":             "/docs/repair#rerunning-with-a-result",
 
-	"/docs/guarantees#mistakes-that-pawl-cannot-detect": "/docs/guarantees#limits",
-	"/docs/guarantees#retrying-parents-and-children":    "/docs/repair#parents-and-children",
-	"/docs/guarantees#underlying-rules":                 "/docs/guarantees#rules",
-
 	"/docs/upgrades#differences-in-older-releases": "/docs/upgrades#upgrading-from-030-or-earlier",
 	"/docs/upgrades#features-of-030":               "/docs/upgrades#upgrading-from-030-or-earlier",
 	"/docs/upgrades#upgrading-from-010":            "/docs/upgrades#upgrading-from-030-or-earlier",
@@ -165,6 +160,30 @@ var redirects = map[string]string{
 	"/docs/functions#rolling-back": "/docs/changing-code#rolling-back",
 
 	"/docs/quickstart/json#next": "/docs/workflow-language",
+
+	"/docs/guarantees":                                "/docs/idempotency",
+	"/docs/idempotency#how-this-is-tested":            "/docs/internals/sdk-checks#the-ledger-test",
+	"/docs/idempotency#limits":                        "/docs/idempotency#mistakes-that-pawl-cannot-detect",
+	"/docs/idempotency#rules":                         "/docs/idempotency#guarantees",
+	"/docs/idempotency#underlying-rules":              "/docs/idempotency#guarantees",
+	"/docs/idempotency#the-three-outcomes":            "/docs/idempotency#guarantees",
+	"/docs/idempotency#steps-that-move-money":         "/docs/idempotency#guarantees",
+	"/docs/idempotency#deployments":                   "/docs/builds#routing",
+	"/docs/idempotency#retrying-parents-and-children": "/docs/repair#parents-and-children",
+
+	"/docs/children#independent-items":         "/docs/forward-only#batches",
+	"/docs/compensation#earlier-rounds":        "/docs/classic#earlier-rounds",
+	"/docs/console#parked-and-uncertain-calls": "/docs/repair#in-the-console",
+	"/docs/console#repair-plans":               "/docs/repair#in-the-console",
+	"/docs/draining#repair-on-another-build":   "/docs/builds#repair-on-another-build",
+	"/docs/draining#scripts":                   "/docs/builds#draining-in-a-script",
+	"/docs/draining#which-executions-move":     "/docs/builds#which-executions-move",
+	"/docs/python#branches-and-retries":        "/docs/classic#writing-code-that-can-be-retried",
+	"/docs/steps#parking":                      "/docs/classic#parking",
+
+	"/docs/#debug-and-repair":           "/docs/#debug",
+	"/docs/#payments-and-other-effects": "/docs/idempotency",
+	"/docs/#test-and-deploy":            "/docs/#go-live",
 }
 
 // movedSections returns a link for each section that has moved from a page. Browsers do not send the anchor, so the

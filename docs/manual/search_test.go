@@ -98,7 +98,7 @@ func TestSearchAnswersApplicationDevelopers(t *testing.T) {
 		"transaction":          "transactions",
 		"outbox":               "transactions#",
 		"troubleshooting":      "troubleshooting",
-		"execution stuck":      "troubleshooting#an-execution-is-stuck",
+		"execution stuck":      "stuck",
 		"Django":               "frameworks#django",
 	} {
 		if _, got := find(t, m, query); len(got) == 0 || !strings.HasPrefix(got[0], root+want) {

@@ -11,7 +11,7 @@ import (
 var shipped = pawl.NewSignal[string]("shipped")
 var refund = pawl.NewStep("refund", bank.RefundIfCharged) // func(context.Context, int) (bool, error)
 var charge = pawl.NewStep("charge", bank.Charge,
-	pawl.Retries(3), pawl.StepTimeout(30*time.Second), pawl.Strict(), pawl.CompensatedBy(refund))
+	pawl.Retries(3), pawl.StepTimeout(30*time.Second), pawl.CompensatedBy(refund))
 
 var checkout = pawl.NewDurable("checkout", func(c *pawl.Context, cents int) (string, error) {
 	charge.Must(c, cents)
@@ -66,9 +66,9 @@ func reportErrors(ctx context.Context, next func(context.Context) error) error {
 	return err
 }
 
-var closeDay = pawl.NewFunction("close_day", func(c *pawl.Context, _ struct{}) (string, error) {
+var closeDay = pawl.NewDurable("close_day", func(c *pawl.Context, _ struct{}) (string, error) {
 	return pawl.RequestContext(c)["pawl.scheduledTime"], nil
-}, pawl.StrictFunction(), pawl.Cron("nightly", "0 2 * * *", pawl.CronZone("Europe/Paris")))
+}, pawl.Cron("nightly", "0 2 * * *", pawl.CronZone("Europe/Paris")))
 
 func readText(ctx context.Context, run *pawl.Execution[bool]) (text string, err error) {
 	for chunk, err := range run.Stream(ctx, 0) {

@@ -10,7 +10,7 @@ import (
 
 var addItem = pawl.NewRequest[string, int]("cart", "add_item", pawl.Starts())
 
-var cart = pawl.NewFunction("cart", func(c *pawl.Context, _ struct{}) ([]string, error) {
+var cart = pawl.NewDurable("cart", func(c *pawl.Context, _ struct{}) ([]string, error) {
 	var items []string
 	for len(items) < 3 {
 		request, err := addItem.Wait(c)
@@ -25,18 +25,18 @@ var cart = pawl.NewFunction("cart", func(c *pawl.Context, _ struct{}) ([]string,
 		request.Reply(c, len(items))
 	}
 	return items, nil
-}, pawl.StrictFunction())
+})
 
 type money struct {
 	Cents int `json:"cents"`
 }
 
-var account = pawl.NewStrictEntity[money]("Account")
+var account = pawl.NewEntity[money]("Account")
 
 var deposit = pawl.NewMethod(account, "deposit", func(_ *pawl.Context, state *money, in money) (int, error) {
 	state.Cents += in.Cents
 	return state.Cents, nil
-})
+}, pawl.Rules("0.6"))
 
 var withdraw = pawl.NewMethod(account, "withdraw", func(_ *pawl.Context, state *money, in money) (int, error) {
 	if in.Cents > state.Cents {
@@ -44,21 +44,21 @@ var withdraw = pawl.NewMethod(account, "withdraw", func(_ *pawl.Context, state *
 	}
 	state.Cents -= in.Cents
 	return state.Cents, nil
-})
+}, pawl.Rules("0.6"))
 
 type payment struct {
 	From, To string
 	Amount   money
 }
 
-var transfer = pawl.NewFunction("transfer", func(c *pawl.Context, in payment) (int, error) {
+var transfer = pawl.NewDurable("transfer", func(c *pawl.Context, in payment) (int, error) {
 	if _, err := withdraw.On(in.From).CompensatedBy(deposit).Call(c, in.Amount); err != nil {
 		return 0, err
 	}
 	return deposit.On(in.To).CompensatedBy(withdraw).Call(c, in.Amount)
-}, pawl.StrictFunction())
+})
 
-var wallet = pawl.NewStrictEntity[money]("Wallet").WithStateVersion(2, migrateWallet)
+var wallet = pawl.NewEntity[money]("Wallet").WithStateVersion(2, migrateWallet)
 
 func migrateWallet(state map[string]any, version int) (map[string]any, error) {
 	if version < 2 {
@@ -70,7 +70,7 @@ func migrateWallet(state map[string]any, version int) (map[string]any, error) {
 
 var readWallet = pawl.NewMethod(wallet, "read", func(_ *pawl.Context, state *money, _ struct{}) (int, error) {
 	return state.Cents, nil
-})
+}, pawl.Rules("0.6"))
 
 type decision struct {
 	Approved bool `json:"approved"`
@@ -84,12 +84,12 @@ var askReviewer = pawl.NewStep("ask_reviewer", func(ctx context.Context, answer 
 	return true, sendLink(url)
 })
 
-var review = pawl.NewFunction("review", func(c *pawl.Context, _ struct{}) (bool, error) {
+var review = pawl.NewDurable("review", func(c *pawl.Context, _ struct{}) (bool, error) {
 	answer := pawl.NewCallback[decision](c, pawl.Timeout(24*time.Hour))
 	askReviewer.Must(c, answer.Handle)
 	result, err := answer.Get()
 	return result.Approved, err
-}, pawl.StrictFunction())
+})
 
 var renew = pawl.NewFunction("renew", func(c *pawl.Context, order string) (string, error) {
 	_, err := checkout.WithKey(order).WithDelay(30*24*time.Hour).Detach(c, 500)

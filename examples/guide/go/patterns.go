@@ -33,7 +33,7 @@ var authorizeCard = pawl.NewStep("authorize_card", func(_ context.Context, cents
 		return false, pawl.Terminal(&pawl.Failure{Type: "Declined", Message: "over the limit"})
 	}
 	return true, nil
-}, pawl.Park())
+})
 
 var choosePayment = pawl.NewFunction("choose_payment", func(c *pawl.Context, cents int) (string, error) {
 	_, err := authorizeCard.Call(c, cents)
@@ -136,10 +136,11 @@ var askShipping = pawl.NewFunction("ask_shipping", func(c *pawl.Context, _ struc
 }, pawl.StrictFunction())
 
 var greetUser = mailbox.sender("greeted ")
-var screenUser = pawl.NewStep("screen_user", mailbox.sender("screened "))
+var screenUser = pawl.NewStep("screen_user", mailbox.sender("screened "),
+	pawl.Retries(10), pawl.RetryDelay(2*time.Second, 5*time.Minute))
 var sendGreeting = pawl.NewStep("send_greeting", greetUser, pawl.Was("send_letter"))
 
-var enroll = pawl.NewFunction("enroll", enrollUser, pawl.StrictFunction(), pawl.Dropped("send_fax"))
+var enroll = pawl.NewDurable("enroll", enrollUser, pawl.Dropped("send_fax"))
 
 func enrollUser(c *pawl.Context, user string) (bool, error) {
 	if pawl.Since(c, "screening") {

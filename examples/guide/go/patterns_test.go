@@ -102,11 +102,11 @@ func TestParallelWorkAndChildren(t *testing.T) {
 
 var sendFax = pawl.NewStep("send_fax", mailbox.sender("faxed "))
 
-var oldEnroll = pawl.NewFunction("enroll", func(c *pawl.Context, user string) (bool, error) {
+var oldEnroll = pawl.NewDurable("enroll", func(c *pawl.Context, user string) (bool, error) {
 	sendFax.Must(c, user)
 	pawl.RemoteStep[string, bool]("send_letter").Must(c, user)
 	return true, pawl.Sleep(c, 7*24*time.Hour)
-}, pawl.StrictFunction())
+})
 
 func TestOpenExecutionSurvivesACodeChange(t *testing.T) {
 	mailbox.take()

@@ -31,9 +31,9 @@ func markPaid(_ *pawl.Context, in struct{ Order string }) (string, error) {
 	return in.Order + " is paid", nil
 }
 
-var textCustomer = pawl.NewFunction("text_customer", remindBySMS, pawl.StrictFunction(), pawl.Tool("Sends a reminder."))
+var textCustomer = pawl.NewDurable("text_customer", remindBySMS, pawl.Tool("Sends a reminder."))
 
-var confirmPayment = pawl.NewFunction("confirm_payment", markPaid, pawl.StrictFunction(),
+var confirmPayment = pawl.NewDurable("confirm_payment", markPaid,
 	pawl.OnEvent("paid", "webhook:shop", pawl.EventKey("paid-${order}")))
 
 func TestPolicyLimitsEachCustomer(t *testing.T) {

@@ -39,7 +39,7 @@ def unlock(account: str) -> None:
     locks.discard(account)
 
 
-@pawl.function(strict=True)
+@pawl.durable
 def freeze(account: str) -> None:
     lock(account)
     try:
@@ -65,7 +65,7 @@ class Catalog:
         return self.prices[item]
 
 
-@pawl.function(strict=True)
+@pawl.durable
 def quote(item: str) -> int:
     return Catalog.price(item)  # The worker supplies self.
 
@@ -79,7 +79,7 @@ def report_errors(attempt: pawl.Attempt) -> Iterator[None]:
         raise
 
 
-@pawl.function(strict=True, triggers=[pawl.Cron("nightly", "0 2 * * *", zone="Europe/Paris")])
+@pawl.durable(triggers=[pawl.Cron("nightly", "0 2 * * *", zone="Europe/Paris")])
 def close_day() -> str:
     return pawl.context()["pawl.scheduledTime"]
 
@@ -87,7 +87,7 @@ def close_day() -> str:
 add_item = pawl.request("cart", "add_item", str, returns=int, starts=True)
 
 
-@pawl.function(strict=True)
+@pawl.durable
 def cart() -> list[str]:
     items: list[str] = []
     while len(items) < 3:
@@ -100,7 +100,7 @@ def cart() -> list[str]:
     return items
 
 
-@pawl.entity(strict=True)
+@pawl.entity(rules="0.6")
 @dataclass
 class Account:
     cents: int = 0
@@ -116,7 +116,7 @@ class Account:
         return self.cents
 
 
-@pawl.function(strict=True)
+@pawl.durable
 def transfer(sender: str, receiver: str, cents: int) -> None:
     source, target = pawl.ref(Account, sender), pawl.ref(Account, receiver)
     source.withdraw.options(compensation=source.deposit)(cents)
@@ -129,7 +129,7 @@ def migrate_wallet(state: dict[str, Any], version: int) -> dict[str, Any]:
     return state
 
 
-@pawl.entity(strict=True, state_version=2, migrate=migrate_wallet)
+@pawl.entity(rules="0.6", state_version=2, migrate=migrate_wallet)
 @dataclass
 class Wallet:
     cents: int = 0
@@ -148,14 +148,14 @@ def ask_reviewer(answer: pawl.Callback) -> None:
     send_link(answer.url())
 
 
-@pawl.function(strict=True)
+@pawl.durable
 def review() -> bool:
     answer = pawl.callback(Decision, timeout=timedelta(days=1))
     ask_reviewer(answer.handle)
     return answer.result().approved
 
 
-@pawl.function(strict=True)
+@pawl.durable
 def renew(order: str) -> None:
     checkout.options(key=order, delay=timedelta(days=30)).detach(500)
     shipped.to(checkout, key=order)("P7")  # or to(id=...)
@@ -171,7 +171,7 @@ def encode(video: str) -> str:
     return f"{pawl.attempt().step_domain}/{video}"
 
 
-@pawl.function(strict=True)
+@pawl.durable
 def publish(video: str) -> str:
     host = download(video)  # returns pawl.attempt().step_domain
     return encode.options(domain=host)(video)
@@ -180,7 +180,7 @@ def publish(video: str) -> str:
 ask = pawl.inline_step("ask", str, retries=3)
 
 
-@pawl.function(strict=True)
+@pawl.durable
 def interview(questions: list[str]) -> list[str]:
     history: list[str] = []
     for turn, question in enumerate(questions):
@@ -189,11 +189,11 @@ def interview(questions: list[str]) -> list[str]:
     return history
 
 
-@pawl.function(strict=True)
+@pawl.durable
 def collect(invoice: str, cents: int) -> None:
     for _ in range(3):
         try:
-            return charge.options(key=invoice)(cents)
+            return charge.options(key=invoice, on_error="raise")(cents)
         except pawl.TimedOut:
             pawl.sleep(timedelta(hours=1))
     raise pawl.Terminal("the bank does not respond")

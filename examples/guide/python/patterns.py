@@ -10,7 +10,7 @@ from pattern_fakes import exports, mailbox, upload_row
 import pawl
 
 
-@pawl.function(strict=True)
+@pawl.durable
 def issue_ticket() -> list[str]:
     return [pawl.uuid(), pawl.now().isoformat(), str(pawl.random()), pawl.execution_id()]
 
@@ -29,13 +29,13 @@ def await_export(name: str) -> None:
         raise pawl.Snooze(30)
 
 
-@pawl.step(park=True)
+@pawl.step
 def authorize_card(cents: int) -> None:
     if cents > 1000:
         raise pawl.Terminal("over the limit", type="Declined")
 
 
-@pawl.function(strict=True)
+@pawl.durable
 def choose_payment(cents: int) -> str:
     try:
         authorize_card(cents)
@@ -61,7 +61,7 @@ def track_parcel() -> str:
     return parcel
 
 
-@pawl.function(strict=True)
+@pawl.durable
 def close_account(account: str) -> None:
     lock(account)
     pawl.compensate(unlock, account)
@@ -76,7 +76,7 @@ def upload_rows(rows: int) -> None:
         upload_row(row)
 
 
-@pawl.function(strict=True)
+@pawl.durable
 def upload_table(rows: int) -> None:
     upload_rows(rows)
 
@@ -86,31 +86,31 @@ def get_rate(carrier: str) -> int:
     return 100 * len(carrier)
 
 
-@pawl.function(strict=True)
+@pawl.durable
 def list_rates(carriers: list[str]) -> list[int]:
     rates = pawl.each(get_rate, carriers, limit=5)
     return sorted(rates)
 
 
-@pawl.function(strict=True)
+@pawl.durable
 def lowest_rate() -> int:
     air = pawl.spawn(get_rate, "air")
     rail = get_rate("rail")
     return min(air.result(), rail)
 
 
-@pawl.function(strict=True)
+@pawl.durable
 async def compare_rates() -> int:
     await asyncio.sleep(60)
     return min(await asyncio.gather(get_rate.call_async("air"), get_rate.call_async("rail")))
 
 
-@pawl.function(strict=True)
+@pawl.durable
 def first_rate() -> int:
     return pawl.race(lambda: get_rate("air"), lambda: get_rate("rail"))
 
 
-@pawl.function(strict=True)
+@pawl.durable
 def report_delay() -> str:
     parcel = shipped.receive()
     late = pawl.after(timedelta(days=1))
@@ -119,18 +119,18 @@ def report_delay() -> str:
     return parcel.result()
 
 
-@pawl.function(strict=True)
+@pawl.durable
 def buy_gift() -> None:
     parcel = checkout(500)
     email_customer(parcel)
 
 
-@pawl.function(strict=True)
+@pawl.durable
 def refresh_rates(carriers: list[str]) -> list[int]:
     return list_rates.options(key="rates", on_conflict="fail_if_running")(carriers)
 
 
-@pawl.entity(strict=True)
+@pawl.entity(rules="0.6")
 @dataclass
 class Sensor:
     timer: int = 0
@@ -149,12 +149,12 @@ remote_rate = pawl.remote_step("get_rate", int)
 remote_rates = pawl.remote_function("list_rates", list[int])
 
 
-@pawl.function(strict=True)
+@pawl.durable
 def ask_shipping() -> list[int]:
     return [remote_rate(carrier="air"), *remote_rates(carriers=["rail"])]
 
 
-@pawl.step
+@pawl.step(retries=pawl.Retries(10, delay=2, max_delay=300))
 def screen_user(user: str) -> None:
     mailbox.append(f"screened {user}")
 
@@ -164,7 +164,7 @@ def send_greeting(user: str) -> None:
     mailbox.append(f"greeted {user}")
 
 
-@pawl.function(strict=True, dropped="send_fax")
+@pawl.durable(dropped="send_fax")
 def enroll(user: str) -> None:
     if pawl.since("screening"):
         screen_user(user)

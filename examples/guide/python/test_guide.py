@@ -1,3 +1,4 @@
+import asyncio
 from datetime import datetime, timedelta
 from pathlib import Path
 
@@ -50,6 +51,14 @@ def test_checkout_charges_only_shipped_orders(pawl_sandbox: Sandbox) -> None:
         assert bank.total() == (0 if outcome.error else 500)
 
     pawl_sandbox.explore(checkout, 500, signals={"shipped": ["P7"]}, setup=bank.reset, check=check)
+
+
+def test_async_code_starts_an_execution(pawl_sandbox: Sandbox) -> None:
+    async def place_order() -> str:
+        run = await checkout.options(key="order-6").start_async(500)
+        return run.id
+
+    assert asyncio.run(place_order()) == checkout.find("order-6").id
 
 
 def test_canceled_function_unlocks(pawl_sandbox: Sandbox) -> None:

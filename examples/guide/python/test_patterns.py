@@ -84,7 +84,7 @@ def test_open_execution_survives_a_code_change(pawl_sandbox: Sandbox) -> None:
     def send_fax(user: str) -> None:
         pass
 
-    @pawl.function(name="enroll", strict=True)
+    @pawl.durable(name="enroll")
     def old_enroll(user: str) -> None:
         send_fax(user)
         pawl.remote_step("send_letter")(user=user)

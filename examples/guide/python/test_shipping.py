@@ -17,12 +17,12 @@ def send_sms(customer: str) -> str:
     return f"sent to {customer}"
 
 
-@pawl.function(strict=True, triggers=[pawl.Event("paid", "webhook:shop", key="paid-${order}")])
+@pawl.durable(triggers=[pawl.Event("paid", "webhook:shop", key="paid-${order}")])
 def confirm_payment(order: str) -> str:
     return f"{order} is paid"
 
 
-@pawl.function(strict=True, tool=True)
+@pawl.durable(tool=True)
 def text_customer(customer: str) -> str:
     """Sends a reminder."""
     return send_sms(customer)
@@ -67,10 +67,15 @@ def test_function_is_a_tool() -> None:
             assert b"sent to ada" in response.read()
 
 
+@pawl.function(strict=True)
+def classic_reminder(customer: str) -> str:
+    return send_sms(customer)
+
+
 def test_retry_continues_a_failed_execution() -> None:
-    with Sandbox(text_customer, send_sms) as sandbox:
+    with Sandbox(classic_reminder, send_sms) as sandbox:
         sandbox.mock(send_sms, pawl.Terminal("no credit"), "sent")
-        run = text_customer.start("ada")
+        run = classic_reminder.start("ada")
         with pytest.raises(pawl.ExecutionFailed, match="no credit"):
             run.result()
 

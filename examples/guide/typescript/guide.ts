@@ -4,10 +4,8 @@ import { bank, type Catalog, complete, locks, report, sendLink, warehouse } from
 
 export const shipped = pawl.signal<string>('shipped')
 export const refund = pawl.step('refund', () => bank.refundIfCharged(pawl.attempt().compensatedKey))
-export const charge = pawl.step(
-  'charge',
-  { retries: 3, timeout: '30s', strict: true, compensation: refund },
-  (cents: number) => bank.charge(cents, pawl.attempt().idempotencyKey),
+export const charge = pawl.step('charge', { retries: 3, timeout: '30s', compensation: refund }, (cents: number) =>
+  bank.charge(cents, pawl.attempt().idempotencyKey),
 )
 
 export const checkout = pawl.durableFn('checkout', async (cents: number) => {
@@ -44,13 +42,13 @@ export const reportErrors: pawl.Middleware = (attempt, next) =>
   })
 
 const triggers = [pawl.cron('nightly', '0 2 * * *', { zone: 'Europe/Paris' })]
-export const closeDay = pawl.fn('close_day', { strict: true, triggers }, async () => {
+export const closeDay = pawl.durableFn('close_day', { triggers }, async () => {
   return pawl.context()['pawl.scheduledTime']
 })
 
 export const addItem = pawl.request<string, number>('cart', 'add_item', { starts: true })
 
-export const cart = pawl.fn('cart', { strict: true }, async () => {
+export const cart = pawl.durableFn('cart', async () => {
   const items: string[] = []
   while (items.length < 3) {
     const request = await addItem.wait()
@@ -70,12 +68,12 @@ export const account = pawl.entity(
       return (state.cents -= cents)
     },
   },
-  { strict: true },
+  { rules: '0.6' },
 )
 
 type Transfer = { from: string; to: string; cents: number }
 
-export const transfer = pawl.fn('transfer', { strict: true }, async (input: Transfer) => {
+export const transfer = pawl.durableFn('transfer', async (input: Transfer) => {
   const [source, target] = [account(input.from), account(input.to)]
   await source.withdraw.options({ compensation: source.deposit })({ cents: input.cents })
   await target.deposit.options({ compensation: target.withdraw })({ cents: input.cents })
@@ -85,14 +83,14 @@ export const wallet = pawl.entity(
   'Wallet',
   { cents: 0 },
   { read: (state) => state.cents },
-  { strict: true, stateVersion: 2, migrate: ({ balance = 0, ...others }) => ({ ...others, cents: balance }) },
+  { rules: '0.6', stateVersion: 2, migrate: ({ balance = 0, ...others }) => ({ ...others, cents: balance }) },
 )
 
 const askReviewer = pawl.step('ask_reviewer', async (answer: pawl.CallbackHandle) => {
   await sendLink(await pawl.callbackUrl(answer))
 })
 
-export const review = pawl.fn('review', { strict: true }, async () => {
+export const review = pawl.durableFn('review', async () => {
   const answer = pawl.callback<{ approved: unknown }>({ timeout: '1 day' })
   await askReviewer(answer.handle)
   return (await answer).approved === true

@@ -69,7 +69,7 @@ test('parallel work and children', async (t) => {
 test('an open execution survives a code change', async (t) => {
   const kit = await testKit(t, { serve: [] })
   const sendFax = pawl.step('send_fax', (user: string) => user)
-  const oldEnroll = pawl.fn('enroll', { strict: true }, async (user: string) => {
+  const oldEnroll = pawl.durableFn('enroll', async (user: string) => {
     await sendFax(user)
     await pawl.remoteStep('send_letter')(user)
     await pawl.sleep('7 days')

@@ -18,7 +18,7 @@ export const awaitExport = pawl.step('await_export', { totalTimeout: '1h' }, (na
   if (!exportReady(name)) throw new pawl.Snooze('30s')
 })
 
-const authorizeCard = pawl.step('authorize_card', { park: true }, (cents: number) => {
+const authorizeCard = pawl.step('authorize_card', (cents: number) => {
   if (cents > 1000) throw new pawl.Terminal('over the limit', { type: 'Declined' })
 })
 
@@ -114,10 +114,12 @@ export const askShipping = pawl.fn('ask_shipping', { strict: true }, async () =>
 })
 
 const greetUser = (user: string) => void mailbox.push(`greeted ${user}`)
-export const screenUser = pawl.step('screen_user', (user: string) => void mailbox.push(`screened ${user}`))
+const recordScreening = (user: string) => void mailbox.push(`screened ${user}`)
+const retries = { count: 10, delay: '2s', maxDelay: '5m' } as const
+export const screenUser = pawl.step('screen_user', { retries }, recordScreening)
 export const sendGreeting = pawl.step('send_greeting', { was: ['send_letter'] }, greetUser)
 
-export const enroll = pawl.fn('enroll', { strict: true, dropped: ['send_fax'] }, async (user: string) => {
+export const enroll = pawl.durableFn('enroll', { dropped: ['send_fax'] }, async (user: string) => {
   if (pawl.since('screening')) await screenUser(user)
   await sendGreeting(user)
   await pawl.sleep('7 days')

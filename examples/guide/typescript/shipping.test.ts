@@ -13,10 +13,10 @@ const markPaid = ({ order }: { order: string }) => `${order} is paid`
 const inputSchema = { type: 'object', properties: { customer: { type: 'string' } }, required: ['customer'] }
 
 const triggers = [pawl.event('paid', 'webhook:shop', { key: 'paid-${order}' })]
-export const confirmPayment = pawl.fn('confirm_payment', { strict: true, triggers }, markPaid)
+export const confirmPayment = pawl.durableFn('confirm_payment', { triggers }, markPaid)
 
 const tool = { description: 'Sends a reminder.', inputSchema }
-export const textCustomer = pawl.fn('text_customer', { strict: true, tool }, remind)
+export const textCustomer = pawl.durableFn('text_customer', { tool }, remind)
 
 test('a policy limits each customer', async (t) => {
   const kit = await testKit(t)
