@@ -78,6 +78,7 @@ func Check(ctx context.Context, c *Client, query string, ds ...Declaration) ([]F
 				return findings, fmt.Errorf("check execution %s: %w", e.Id, err)
 			}
 			if finding.Reason != "" {
+				finding.Reason = c.withNamespaceFlag(finding.Reason)
 				findings = append(findings, finding)
 			}
 		}

@@ -38,6 +38,7 @@ const (
 // Client is a connection to a cluster. Create one per process with Dial. It is safe for concurrent
 // use.
 type Client struct {
+	namespace   string // empty if none is selected
 	nodes       *nodes
 	credentials *credentials
 	log         *slog.Logger
@@ -170,11 +171,11 @@ func newClient(opts []Option) (*Client, error) {
 	if ns.keepalive, err = newKeepalive(o.keepaliveTimeout); err != nil {
 		return nil, err
 	}
-	c := &Client{nodes: ns, log: o.log, outage: &outageLog{log: o.log, nodes: ns}}
+	c := &Client{namespace: namespace, nodes: ns, log: o.log, outage: &outageLog{log: o.log, nodes: ns}}
 	if c.credentials, err = newCredentials(ns, &o); err != nil {
 		return nil, err
 	}
-	c.connect(namespace)
+	c.connect()
 	return c, nil
 }
 
@@ -199,9 +200,9 @@ func newTransport(ns *nodes, o *options, config *tls.Config) *http.Transport {
 	}
 }
 
-func (c *Client) connect(namespace string) {
+func (c *Client) connect() {
 	const base = "http://pawl" // the router puts the node's address in its place
-	via := &router{credentials: c.credentials, nodes: c.nodes, log: c.log, namespace: namespace}
+	via := &router{credentials: c.credentials, nodes: c.nodes, log: c.log, namespace: c.namespace}
 	look := apistub.NewClusterServiceClient(via, base)
 	c.router, c.caller = via, &caller{client: c, nodes: c.nodes, look: look, outage: c.outage}
 	opts := connect.WithClientOptions(

@@ -33,4 +33,5 @@
 // encrypted with keys that the cluster never receives.
 //
 // On a secure cluster, set PAWL_TOKEN and PAWL_CA_FILE, or use WithToken and WithCAFile.
+// To select a namespace, set PAWL_NAMESPACE or use WithNamespace.
 package pawl

@@ -198,6 +198,6 @@ func inlineReadError(t *apiv1.LeasedTask, refusal *apiv1.ErrorDetail) error {
 // notifyStall calls the stall hooks for a read-only replay.
 func (l *lane) notifyStall(j *job, c *Context, reason string) {
 	for _, hook := range l.worker.options.onStall {
-		callStallHook(hook, newStall(c.execution, c.code, reason, c.machine.FaultCause()), &j.handler.log)
+		callStallHook(hook, newStall(c.execution, c.code, l.worker.client.withNamespaceFlag(reason), c.machine.FaultCause()), &j.handler.log)
 	}
 }

@@ -20,7 +20,10 @@ const (
 	quotaField = "max_open"
 )
 
-var namespacePattern = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
+var (
+	namespacePattern = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
+	advisedCommand   = regexp.MustCompile("`pawl (execution|entity) [^`]*`")
+)
 
 // WithNamespace selects the namespace of all calls and workers of the client. The default is PAWL_NAMESPACE.
 // With an empty name, the cluster uses the namespace of the caller's account, or else "default".
@@ -30,7 +33,7 @@ var namespacePattern = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`
 func WithNamespace(name string) Option { return func(o *options) { o.namespace = &name } }
 
 // Namespace returns the name that WithNamespace or PAWL_NAMESPACE has selected, or "".
-func (c *Client) Namespace() string { return c.router.namespace }
+func (c *Client) Namespace() string { return c.namespace }
 
 // selectedNamespace returns the name from the option or the environment, or "".
 func (o *options) selectedNamespace() (string, error) {
@@ -46,11 +49,16 @@ func (o *options) selectedNamespace() (string, error) {
 
 // needsConfirmation reports whether a request for the path must wait until the cluster has confirmed the namespace.
 func (r *router) needsConfirmation(path string) bool {
-	if r.namespace == "" || r.namespace == defaultNamespace {
-		return false
-	}
-	return path != procedurePrefix+"FunctionService/Features" && !isGlobal(path) && !r.nodes.supportsNamespaces()
+	return r.isScoped(path) && !r.nodes.supportsNamespaces()
 }
+
+// isScoped reports whether an older server would run a request for the path in the wrong namespace.
+func (r *router) isScoped(path string) bool {
+	return isCustomNamespace(r.namespace) && path != procedurePrefix+"FunctionService/Features" && !isGlobal(path)
+}
+
+// isCustomNamespace reports whether a selected name, which may be empty, is a namespace that older servers lack.
+func isCustomNamespace(name string) bool { return name != "" && name != defaultNamespace }
 
 // isGlobal reports whether an operation concerns the whole cluster, and so ignores the namespace.
 func isGlobal(procedure string) bool {
@@ -59,7 +67,8 @@ func isGlobal(procedure string) bool {
 	case "ClusterService/Activity":
 		return false
 	case "RetentionService/Erase", "RetentionService/SetMemory", "AuditService/SetSink", "AuditService/Status",
-		"AccessService/Logout", "AccessService/Report", "AccessService/SetMode", "AccessService/PutRole", "AccessService/DeleteRole":
+		"AccessService/GetLoginOptions", "AccessService/Logout", "AccessService/Report", "AccessService/SetMode",
+		"AccessService/PutRole", "AccessService/DeleteRole":
 		return true
 	}
 	service, _, _ := strings.Cut(name, "/")
@@ -73,8 +82,7 @@ func (c *Client) confirmNamespace(ctx context.Context, path string) *Error {
 		asked := c.nodes.generation()
 		err := c.awaitFeature(ctx, featureNamespaces)
 		if errors.Is(err, errors.ErrUnsupported) {
-			return &Error{Code: codeNamespacesUnsupported, Definite: true, cause: errors.ErrUnsupported,
-				Message: fmt.Sprintf("the cluster does not support namespaces; namespace %q needs Pawl 0.6.0 or later on every server", c.Namespace())}
+			return namespacesUnsupported(c.Namespace())
 		}
 		if err != nil {
 			return fault(err)
@@ -82,6 +90,11 @@ func (c *Client) confirmNamespace(ctx context.Context, path string) *Error {
 		asked.confirmNamespaces()
 	}
 	return nil
+}
+
+func namespacesUnsupported(name string) *Error {
+	return &Error{Code: codeNamespacesUnsupported, Definite: true, cause: errors.ErrUnsupported,
+		Message: fmt.Sprintf("the cluster does not support namespaces; namespace %q needs Pawl 0.6.0 or later on every server", name)}
 }
 
 // confirmNamespaces records that the cluster of g supports namespaces, unless another cluster has replaced it.
@@ -97,6 +110,19 @@ func (ns *nodes) supportsNamespaces() bool {
 	ns.mu.Lock()
 	defer ns.mu.Unlock()
 	return ns.namespaces
+}
+
+// withNamespaceFlag adds --namespace to the commands that a message recommends.
+func (c *Client) withNamespaceFlag(message string) string {
+	if !isCustomNamespace(c.Namespace()) {
+		return message
+	}
+	return advisedCommand.ReplaceAllStringFunc(message, func(quoted string) string {
+		if strings.Contains(quoted, "--namespace") {
+			return quoted
+		}
+		return strings.TrimSuffix(quoted, "`") + " --namespace " + c.Namespace() + "`"
+	})
 }
 
 // isNamespaceError reports whether the client's namespace cannot be used. A retry does not help.

@@ -43,14 +43,18 @@ func isLoopback(host string) bool {
 // NewHTTPClient returns an HTTP client for the REST API and the other HTTP endpoints of a cluster. It
 // takes the same options and environment variables as Dial, but neither retries nor follows the leader.
 //
-// The client adds the token to every request, so use it only for the nodes of the cluster. It upgrades
-// an http:// URL to https:// if Dial would use TLS for that address.
+// The client adds the token and the namespace to every request, so use it only for the nodes of the cluster.
+// It upgrades an http:// URL to https:// if Dial would use TLS for that address.
 func NewHTTPClient(opts ...Option) (*http.Client, error) {
 	c, err := newClient(opts)
 	if err != nil {
 		return nil, fmt.Errorf("create an HTTP client: %w", err)
 	}
-	return &http.Client{Transport: authenticating{c}, CheckRedirect: refuseRedirect}, nil
+	var transport http.RoundTripper = authenticating{c}
+	if c.namespace != "" {
+		transport = &namespaced{authenticating: authenticating{c}}
+	}
+	return &http.Client{Transport: transport, CheckRedirect: refuseRedirect}, nil
 }
 
 // authenticating is the transport of NewHTTPClient.

@@ -93,7 +93,7 @@ func Declared() []Declaration {
 	return slices.Clone(declared.all)
 }
 
-// Serve connects to the cluster in PAWL_ADDR, and serves all declared steps and functions until ctx
+// Serve connects to PAWL_ADDR and PAWL_NAMESPACE, and serves all declared steps and functions until ctx
 // ends or the process receives SIGINT or SIGTERM. It then shuts down like Worker.Run. To serve a subset
 // or to configure the client, use NewWorker and Worker.Add. Serve returns the errors of Worker.Run, and
 // an error if a name is declared twice.

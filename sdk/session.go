@@ -76,6 +76,7 @@ type Pending struct {
 	handed    bool // nobody waits for its end
 	queued    bool // in the session's queue
 	sent      bool // unanswered on this stream
+	everSent  bool
 	pause     backoff
 }
 
@@ -249,6 +250,12 @@ func (s *Session) fail(ctx context.Context) {
 	defer s.mu.Unlock()
 	s.err = cmp.Or(context.Cause(ctx), errSessionClosed)
 	for _, p := range s.pending {
+		if isNamespaceError(s.err) {
+			refusal := *fault(s.err)
+			refusal.Definite = !p.everSent
+			s.settleLocked(p, &refusal)
+			continue
+		}
 		// Whether it was sent or not: a stream before may have carried it.
 		s.settleLocked(p, gaveUp(ctx, &Error{Code: codeUnreachable, Message: "session ended"}, true))
 	}
@@ -260,6 +267,9 @@ type sessionConn = connect.BidiStreamForClientSimple[apiv1.SessionRequest, apiv1
 func (s *Session) serve(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	if e := s.client.confirmNamespace(ctx, procedurePrefix+"ExecutionService/Session"); e != nil {
+		return e // No start counts as sent.
+	}
 	conn, err := s.client.executions.Session(ctx)
 	if err != nil {
 		return err
@@ -353,7 +363,7 @@ func (s *Session) next() (msg *apiv1.SessionRequest, more bool) {
 		if msg == nil {
 			msg = new(apiv1.SessionRequest)
 		}
-		p.sent = true
+		p.sent, p.everSent = true, true
 		if p.isStarted {
 			msg.Waits = append(msg.Waits, &apiv1.SessionWait{Call: p.call, ExecutionId: p.begun.ID})
 			continue

@@ -34,7 +34,7 @@ func WithOnStall(f func(Stall)) WorkerOption {
 // stall fails the function's attempt, so that the cluster dispatches the function again after a delay.
 func (r *functionRun) stall(reason string, cause replay.Cause) {
 	t, f := r.job.task, r.job.handler.function
-	s := newStall(t.ExecutionId, f, reason, cause)
+	s := newStall(t.ExecutionId, f, r.lane.worker.client.withNamespaceFlag(reason), cause)
 	details := &errorDetails{Type: "Stall", Message: s.Message, Stack: s.Stack}
 	if s.Err != nil {
 		details = describeWithCauses(s.Err)

@@ -97,8 +97,8 @@ func (c *Cluster) HTTPClient(token string) *http.Client {
 	return client
 }
 
-// options returns the options of an anonymous client. They override the credentials in the environment,
-// which belong to another cluster.
+// options returns the options of an anonymous client. They override the credentials and the namespace in the
+// environment, which belong to another cluster.
 func (c *Cluster) options() []pawl.Option {
 	var addresses []string
 	for i := range c.nodes {
@@ -106,7 +106,7 @@ func (c *Cluster) options() []pawl.Option {
 	}
 	return []pawl.Option{
 		pawl.WithAddresses(addresses...), pawl.WithDialer(c.wire.dial), pawl.WithLogger(c.log.logger("client")),
-		pawl.WithToken(""), pawl.WithCAFile(c.CAFile()), pawl.WithClientCertificate("", ""),
+		pawl.WithToken(""), pawl.WithCAFile(c.CAFile()), pawl.WithClientCertificate("", ""), pawl.WithNamespace(""),
 	}
 }
 
