@@ -5,7 +5,8 @@ import http.client
 import http.server
 import socketserver
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from typing import Any
 
 from h2 import events
 from h2.config import H2Configuration
@@ -15,7 +16,7 @@ from support import DEADLINE
 _HOP_HEADERS = ("connection", "transfer-encoding", "content-length")
 
 
-def _forward(node: str, method: str, path: str, headers: dict[str, str], body: bytes):
+def forward_request(node: str, method: str, path: str, headers: dict[str, str], body: bytes):
     with contextlib.closing(http.client.HTTPConnection(node, timeout=DEADLINE)) as connection:
         connection.request(method, path, body, headers)
         response = connection.getresponse()
@@ -41,7 +42,7 @@ def http1_proxy(node: str):
 
         def do_GET(self) -> None:
             body = self.rfile.read(int(self.headers.get("content-length", 0)))
-            status, headers, body = _forward(node, self.command, self.path, dict(self.headers), body)
+            status, headers, body = forward_request(node, self.command, self.path, dict(self.headers), body)
             self.send_response(status)
             for header in headers:
                 self.send_header(*header)
@@ -53,7 +54,7 @@ def http1_proxy(node: str):
     return serve(Handler)
 
 
-def downgrading_proxy(node: str):
+def downgrading_proxy(node: str, forward: Callable[..., Any] = forward_request):
     """Accepts HTTP/2, like Traefik with an http:// server. It forwards one request at a time."""
 
     class Handler(socketserver.BaseRequestHandler):
@@ -73,7 +74,7 @@ def downgrading_proxy(node: str):
 
     def respond(h2: H2Connection, stream: int, fields: dict[str, str], body: bytearray) -> None:
         plain = {name: value for name, value in fields.items() if not name.startswith(":")}
-        status, headers, answer = _forward(node, fields[":method"], fields[":path"], plain, bytes(body))
+        status, headers, answer = forward(node, fields[":method"], fields[":path"], plain, bytes(body))
         h2.send_headers(stream, [(":status", str(status)), *headers])
         h2.send_data(stream, answer, end_stream=True)
 

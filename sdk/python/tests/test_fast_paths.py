@@ -206,7 +206,7 @@ class Simulation:
         monkeypatch.setattr(work_stream, "start_step", self._start_step)
         loop = SimpleNamespace(call_soon=self._ready.append, call_later=lambda *_: None, time=lambda: 1.0)
         loop.call_soon_threadsafe = lambda callback, context: self._ready.append(callback)
-        channel = SimpleNamespace(engine=Mailbox(loop), features=set())
+        channel = SimpleNamespace(settings=SimpleNamespace(namespace=""), engine=Mailbox(loop), features=set())
         options = Options("worker", "", self._rng.randint(1, 4), None, False, 60)
         code = pawl.Function(program, strict=self._rng.random() < 0.5)._code()
         self._work = WorkStream(channel, options, {"local": StepCode("local", None, None, False)}, {"f": code}, None)

@@ -32,7 +32,7 @@ def test_a_repeatedly_interrupted_large_report_lets_other_reports_pass(caplog):
         return [report.task_id for request in sent for report in request.reports]
 
     with closing(ManualLoop()) as loop:
-        channel = SimpleNamespace(engine=SimpleNamespace(loop=loop))
+        channel = SimpleNamespace(settings=SimpleNamespace(namespace=""), engine=SimpleNamespace(loop=loop))
         work_stream = WorkStream(channel, Options("worker", "", 1, None, False, None), {}, {}, None)
         for task, size in ("large", 600_000), ("small", 10):
             job = Job(None, SimpleNamespace(task_id=task, lease=1), "{}", 0)
@@ -55,7 +55,9 @@ def rig(monkeypatch):
         sent, started = [], []
         monkeypatch.setattr("pawl._worker.work_stream.start_step", lambda _, job, code: started.append(job))
         stream = SimpleNamespace(congested=False, send=lambda data: sent.append(WorkRequest.FromString(data)))
-        channel = SimpleNamespace(engine=SimpleNamespace(loop=loop, post=loop.call_soon))
+        channel = SimpleNamespace(
+            settings=SimpleNamespace(namespace=""), engine=SimpleNamespace(loop=loop, post=loop.call_soon)
+        )
         steps = {"pay": StepCode("pay", None, None, False)}
         work = WorkStream(channel, Options("worker", "", 1, None, False, None), steps, {}, None)
         work.attach(stream)

@@ -8,6 +8,8 @@ NO_CONTEXT: Mapping[str, str] = MappingProxyType({})
 NEEDS_IN_FUNCTION = "NeedsInFunction"  # the error type of a tool step that calls a step or a durable agent
 current_context = contextvars.ContextVar("pawl.context", default=NO_CONTEXT)
 current_tool = contextvars.ContextVar("pawl.tool", default="")  # the name of the agent tool whose step is running
+# The namespace of the worker that runs the current step. It is None outside a worker.
+worker_namespace: contextvars.ContextVar[str | None] = contextvars.ContextVar("pawl.namespace", default=None)
 IN_FUNCTION_CAVEAT = "and move its own effects into steps, because every replay then runs it"
 inside_function_tool = contextvars.ContextVar("pawl.function_tool", default=False)  # true in an in_function tool
 

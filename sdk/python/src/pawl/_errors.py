@@ -230,6 +230,14 @@ class Overloaded(ClusterError):
     """The cluster is at capacity. Nothing was changed, unless `definite` is false."""
 
 
+class QuotaExceeded(Overloaded):
+    """The namespace has reached its quota of open executions. Nothing was started, and the client does not retry."""
+
+
+class NoNamespace(ClusterError):
+    """The selected namespace does not exist, or has been deleted."""
+
+
 class Unavailable(ClusterError):
     """No node could be reached, or there was no leader."""
 
@@ -247,7 +255,10 @@ class PermissionDenied(ClusterError):
 
 
 class Misconfigured(ClusterError):
-    """The TLS settings, a proxy or the address is wrong. The message names the necessary change."""
+    """The TLS settings, a proxy or the address is wrong, or the cluster is too old for namespaces.
+
+    The message names the necessary change.
+    """
 
 
 _UNAVAILABLE = ("no_leader", "not_leader", "draining", "unavailable", "unreachable")
@@ -258,8 +269,9 @@ _CLASSES: dict[str, type[ClusterError]] = {
     **dict.fromkeys(("conflict", "duplicate_request", "not_migratable", "nothing_waits"), Conflict),
     **dict.fromkeys(("overloaded", "busy", "exhausted"), Overloaded),
     **dict.fromkeys(_UNAVAILABLE, Unavailable),
-    **dict.fromkeys(("tls", "tls_required", "wrong_cluster", "no_streams"), Misconfigured),
+    **dict.fromkeys(("tls", "tls_required", "wrong_cluster", "no_streams", "namespaces_unsupported"), Misconfigured),
     "already_exists": AlreadyExists,
+    "no_namespace": NoNamespace,
     "stale_lease": LeaseLost,
     "unauthenticated": Unauthenticated,
     "permission_denied": PermissionDenied,
@@ -271,7 +283,8 @@ def cluster_error(code: str, message: str, definite: bool = True) -> ClusterErro
 
 
 def from_detail(detail: ErrorDetail) -> ClusterError:
-    error = cluster_error(detail.code, detail.message, detail.definite)
+    create = QuotaExceeded if detail.code == "exhausted" and detail.field == "max_open" else cluster_error
+    error = create(detail.code, detail.message, detail.definite)
     error.field, error.execution_id, error.leader = detail.field, detail.execution_id, detail.leader_address
     error.problems = [(problem.path, problem.message) for problem in detail.problems]
     error.retry_after = detail.retry_after_millis / 1000

@@ -24,7 +24,7 @@ from importlib import metadata
 from typing import Any, ParamSpec, Self, TypeVar, overload
 from urllib.parse import urlencode, urlsplit
 
-from pawl._client.client import AsyncClient, Client, default_async_client, default_client
+from pawl._client.client import AsyncClient, Client, default_async_client, default_client, reset_default_clients
 from pawl._client.execution import AsyncExecution, Execution
 from pawl._client.records import WaitReason
 from pawl._duration import Duration, to_millis, to_seconds
@@ -194,15 +194,16 @@ class Sandbox:
         self._closed = False
 
     def __enter__(self) -> Self:
-        self._server = _ServerProcess("sandbox", "--skip-time", "--nodes", str(self._nodes))
+        environment = {**os.environ, "PAWL_NAMESPACE": ""}
+        self._server = _ServerProcess("sandbox", "--skip-time", "--nodes", str(self._nodes), env=environment)
         ready = self._server.ready()
         self.address, self._control_host = ready["addr"], urlsplit(ready["control"]).netloc
 
-        # The credentials and the build of a real cluster must not apply to the sandbox.
-        names = ["ADDR", "TOKEN", "TOKEN_FILE", "CA_FILE", "CLIENT_CERT_FILE", "CLIENT_KEY_FILE", "BUILD"]
+        # The credentials, the build and the namespace of a real cluster must not apply to the sandbox.
+        names = ["ADDR", "TOKEN", "TOKEN_FILE", "CA_FILE", "CLIENT_CERT_FILE", "CLIENT_KEY_FILE", "BUILD", "NAMESPACE"]
         self._environment = {f"PAWL_{name}": os.environ.pop(f"PAWL_{name}", None) for name in names}
         os.environ["PAWL_ADDR"] = self.address
-        _forget_default_clients()
+        reset_default_clients()
         self.client = default_client()
         self._async_client: AsyncClient = default_async_client()
         for client in (self.client, self._async_client):
@@ -249,7 +250,7 @@ class Sandbox:
         self._set_order.restore()
         self.client.close()
         self._async_client.close()
-        _forget_default_clients()
+        reset_default_clients()
         for name, value in self._environment.items():
             os.environ.pop(name, None)
             if value is not None:
@@ -653,8 +654,3 @@ class Sandbox:
 def _kill(service: Service) -> None:
     service.work_stream.engine.post(service.kill)
     service.ended.exception(_STOP_SECONDS)
-
-
-def _forget_default_clients() -> None:
-    default_client.cache_clear()
-    default_async_client.cache_clear()

@@ -17,6 +17,7 @@ from pawl._client.link import Link
 from pawl._client.records import ExecutionInfo, ScheduleInfo, TaskInfo
 from pawl._client.repairs import require_bulk_options, resolve_parked
 from pawl._client.startable import Startable, as_startable
+from pawl._context import worker_namespace
 from pawl._errors import ClusterError, NotFound, PermissionDenied, from_detail
 from pawl._payload import decoder_of, encode_signal, to_json
 from pawl._replay.records import STEP
@@ -58,6 +59,7 @@ class _Connected:
         discovery: bool | None = None,
         timeout: float = 30,
         keepalive_timeout: float | None = None,
+        namespace: str | None = None,
     ) -> None:
         """Creates a client, which connects at its first request. Omitted arguments come from the environment.
 
@@ -72,8 +74,10 @@ class _Connected:
             timeout: The number of seconds for which a request is retried while the cluster is unavailable.
             keepalive_timeout: The number of seconds after which a connection that does not answer pings is closed.
                 0 turns pings off. Default: PAWL_KEEPALIVE_TIMEOUT, or else 1.4.
+            namespace: The namespace of all requests. Default: PAWL_NAMESPACE. With an empty name, the cluster uses the
+                namespace of the caller's account, or else "default". Requests raise `NoNamespace` if it does not exist.
         """
-        settings = Settings(address, token, ca_file, cert_file, key_file, discovery, keepalive_timeout)
+        settings = Settings(address, token, ca_file, cert_file, key_file, discovery, keepalive_timeout, namespace)
         self._link = Link(settings, timeout, self._blocking)
 
     def close(self) -> None:
@@ -110,6 +114,7 @@ class AsyncClient(_Connected):
             PayloadError: An argument is not JSON, is too large, or does not fit a forward-only function.
             AlreadyExists: The idempotency key is in use.
             NotFound: The target is not registered.
+            QuotaExceeded: The namespace has too many open executions.
             ClusterError: The request has failed. If `definite` is false, the execution may have started.
         """
         target = as_startable(target)
@@ -537,6 +542,7 @@ class Client(_Connected):
             PayloadError: An argument is not JSON, is too large, or does not fit a forward-only function.
             AlreadyExists: The idempotency key is in use.
             NotFound: The target is not registered.
+            QuotaExceeded: The namespace has too many open executions.
             ClusterError: The request has failed. If `definite` is false, the execution may have started.
         """
         return Execution(run_to_end(self._async.start(target, *args, **kwargs)))
@@ -585,12 +591,28 @@ class Client(_Connected):
     call = blocking(AsyncClient.call)
 
 
-@functools.cache
 def default_client() -> Client:
-    """Returns the client that the environment configures. It is created at the first use."""
-    return Client()
+    """Returns the client that the environment configures. In a step, it has the namespace of the step's worker."""
+    client, namespace = _shared_client(None), worker_namespace.get()
+    return client if namespace in (None, client._link.settings.namespace) else _shared_client(namespace)
+
+
+def default_async_client() -> AsyncClient:
+    client, namespace = _shared_async_client(None), worker_namespace.get()
+    return client if namespace in (None, client._link.settings.namespace) else _shared_async_client(namespace)
+
+
+def reset_default_clients() -> None:
+    """Makes the next default clients read the environment again."""
+    _shared_client.cache_clear()
+    _shared_async_client.cache_clear()
 
 
 @functools.cache
-def default_async_client() -> AsyncClient:
-    return AsyncClient()
+def _shared_client(namespace: str | None) -> Client:
+    return Client(namespace=namespace)
+
+
+@functools.cache
+def _shared_async_client(namespace: str | None) -> AsyncClient:
+    return AsyncClient(namespace=namespace)

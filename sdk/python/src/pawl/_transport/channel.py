@@ -13,10 +13,11 @@ from google.protobuf.descriptor import Descriptor
 from google.protobuf.message import Message
 from google.protobuf.message_factory import GetMessageClass
 
-from pawl._errors import ClusterError, Misconfigured, Unauthenticated, Unavailable, cluster_error
+from pawl._errors import ClusterError, Misconfigured, NoNamespace, Unauthenticated, Unavailable, cluster_error
 from pawl._threads import Engine, log
 from pawl._tracing import NO_TRACE, TraceContext
 from pawl._transport.http2 import NEEDS_HTTP2, Download, Stream
+from pawl._transport.namespace import is_custom, is_scoped
 from pawl._transport.nodes import Backoff, Node, Nodes
 from pawl._transport.settings import Settings
 from pawl._version import __version__
@@ -49,6 +50,7 @@ class Method:
     repeatable: bool
     id_field: str
     kind: type[Stream] = Stream
+    scoped: bool = True
 
 
 @functools.cache
@@ -69,6 +71,7 @@ def method_of(request: Descriptor) -> Method:
         reads=level == _NO_SIDE_EFFECTS,
         repeatable=bool(level or id_field) or method.name == "IssueCallback",  # An unused URL is harmless.
         id_field=id_field,
+        scoped=is_scoped(method.containing_service.name, method.name),
     )
 
 
@@ -137,7 +140,7 @@ class Channel:
         while True:
             generation = self.settings.generation
             try:
-                node = await self._pick()
+                node = await self._pick_for(method)
                 limit = MAX_TIMEOUT if request is None else _time_limit(request, len(data), tries, method.repeatable)
                 return await self._try(node, method, data, limit, trace)
             except ClusterError as error:
@@ -150,7 +153,7 @@ class Channel:
                 delay = backoff.next(0 if spare else error.retry_after)
                 if not error.temporary or (unknown and not method.repeatable) or time.monotonic() + delay > deadline:
                     # A rejection by the cluster's state also answers the earlier tries, which had the same id.
-                    if error.temporary or isinstance(error, Misconfigured | Unauthenticated):
+                    if error.temporary or isinstance(error, Misconfigured | NoNamespace | Unauthenticated):
                         error.definite = not unknown
                     raise error.with_traceback(None) from None
                 self.complain(began, error)
@@ -158,7 +161,8 @@ class Channel:
 
     async def open(self, request: Descriptor, on_message: Callable[[Any], object], duplex: bool) -> tuple[Node, Stream]:
         """Opens a stream to one node. The caller passes the error of its end to note, and opens another."""
-        method, node = method_of(request), await self._pick()
+        method = method_of(request)
+        node = await self._pick_for(method)
         if duplex and not node.streams:
             raise cluster_error("no_streams", f"{node.host} reaches the node over HTTP/1; {NEEDS_HTTP2}")
         first = True
@@ -251,6 +255,26 @@ class Channel:
             for connection in node.connections:
                 connection.close("unreachable", "the client is closed")
 
+    def _needs_confirmation(self, method: Method) -> bool:
+        return is_custom(self.settings.namespace) and method.scoped and "namespaces" not in self.features
+
+    async def _pick_for(self, method: Method) -> Node:
+        """Like _pick, but raises a ClusterError if the cluster would ignore the namespace of the request."""
+        node = await self._pick()
+        if not self._needs_confirmation(method):
+            return node
+        try:
+            await self.require("namespaces")
+        except ClusterError as error:
+            error.definite = True  # The caller's own request has not been sent.
+            if error.code != "unimplemented":
+                raise
+            advice = f'namespace "{self.settings.namespace}" needs Pawl 0.6.0 or later on every server'
+            raise cluster_error(
+                "namespaces_unsupported", f"the cluster does not support namespaces; {advice}"
+            ) from None
+        return await self._pick()
+
     async def _pick(self) -> Node:
         """Returns a node of the client's cluster."""
         if self._closed:
@@ -303,7 +327,11 @@ class Channel:
         if self._closed:
             connection.retire()
             raise cluster_error("closed", "the client is closed")
+        if self._needs_confirmation(method):  # The channel has adopted another cluster since _pick_for.
+            raise cluster_error("unreachable", f"the development server at {node.host} has restarted")
         headers = [(b"user-agent", _USER_AGENT)]
+        if self.settings.namespace:
+            headers.append((b"pawl-namespace", self.settings.namespace.encode()))
         if self.settings.authorization:
             headers.append((b"authorization", self.settings.authorization))
         if self._cluster:

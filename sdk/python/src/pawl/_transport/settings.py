@@ -12,6 +12,7 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from pawl._threads import Engine, log, run_in_thread
+from pawl._transport.namespace import resolve_namespace
 
 _DEFAULT_ADDRESS = "127.0.0.1:8080"
 _RELOAD_SECONDS = 1.0
@@ -65,8 +66,10 @@ class Settings:
         key_file: str | None,
         discovery: bool | None,
         keepalive_timeout: float | None,
+        namespace: str | None = None,
     ) -> None:
         environment = os.environ.get
+        self.namespace = resolve_namespace(namespace)
         self._token = _token_from_environment() if token is None else token
         self._ca_file = environment("PAWL_CA_FILE", "") if ca_file is None else ca_file
         self._cert_file = environment("PAWL_CLIENT_CERT_FILE", "") if cert_file is None else cert_file

@@ -23,6 +23,7 @@ from pawl._replay.rules import under_rules
 from pawl._replay.sampler import TEST_EVENTS, Samplers
 from pawl._targets import declares
 from pawl._threads import log
+from pawl._transport.namespace import with_namespace_flag
 from pawl._trigger_metadata import select_input
 from pawl._worker.check_entities import check_states, opts_in, registered_entities
 from pawl._worker.registration import Declaration, collect, expand
@@ -92,6 +93,7 @@ def check(*declarations: Declaration | type, query: str = "", client: Client | N
                 with contextlib.suppress(NotFound):  # The execution may have been deleted since the search.
                     stalls, reason = _replay(client, code, found.id, declares(steps, functions.values()), warnings)
             if reason:
+                reason = with_namespace_flag(reason, client._link.settings.namespace)
                 findings.append(Finding(found.id, name, stalls, reason))
             if code and code.forward_only != found.forward_only:
                 findings.append(Finding(found.id, name, False, _STAYS_CLASSIC if code.forward_only else _STAYS_FORWARD))

@@ -20,6 +20,7 @@ from pawl._replay.records import Stall as Mismatch
 from pawl._replay.rules import under_rules
 from pawl._replay.sampler import recent_warnings
 from pawl._threads import log
+from pawl._transport.namespace import with_namespace_flag
 from pawl._worker.attempt import Attempt
 from pawl._worker.job import Completion, Job, StepCode, Verdict
 from pawl._worker.stall import Stall
@@ -200,6 +201,7 @@ class Driver:
             self._running = self._running or self._machine.unload()
 
     def _stall(self, reason: str, mismatch: bool = False, error: BaseException | None = None) -> None:
+        reason = with_namespace_flag(reason, self._work_stream.channel.settings.namespace)
         attempt, reason = self.job.attempt, shorten(reason)
         details = self._code.name, attempt.execution_id, attempt.number, reason
         self._work_stream.step_log.warn(

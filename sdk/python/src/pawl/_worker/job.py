@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from types import CoroutineType
 from typing import TYPE_CHECKING, Any
 
-from pawl._context import current_context
+from pawl._context import current_context, worker_namespace
 from pawl._error_report import error_output, error_reason
 from pawl._errors import (
     ClusterError,
@@ -146,6 +146,7 @@ def start_step(work_stream: WorkStream, job: Job, code: StepCode) -> None:
     else:
         context = closure.context.copy()
         context.run(current_resources.set, work_stream.options.resources)
+        context.run(worker_namespace.set, work_stream.channel.settings.namespace)
     if not (inspect.iscoroutinefunction(closure.body) if closure and code.inline else code.asynchronous):
         work_stream.handover.offer(job, True)
         run_in_thread(functools.partial(context.run, _run, work_stream, job, code))

@@ -15,7 +15,7 @@ from collections import deque
 from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
 
-from pawl._context import freeze_context
+from pawl._context import freeze_context, worker_namespace
 from pawl._errors import LeaseLost, NotFound, Unauthenticated, from_detail
 from pawl._replay.invocation import Code
 from pawl._replay.records import PROTOCOL
@@ -150,6 +150,7 @@ class WorkStream:
         self.scheduler = Scheduler(self.engine)
         self.step_context = contextvars.Context()  # Each step without a closure runs in a copy.
         self.step_context.run(current_resources.set, options.resources)
+        self.step_context.run(worker_namespace.set, channel.settings.namespace)
         self.stream: Stream | None = None
         self.restart_worker: Callable[[], None] = _ignore
         self.leaving = False

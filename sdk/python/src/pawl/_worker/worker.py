@@ -46,7 +46,10 @@ _CLOSE_SECONDS = 2.0
 # A worker with renewable credentials waits this long for new ones. A Kubernetes secret takes up to two minutes.
 _CREDENTIAL_SECONDS = 300.0
 _ACCEPTED_SECONDS = 12.0  # A node refuses a stream sooner, and sends no message to confirm one.
-_FATAL = ("malformed", "invalid_argument", "unimplemented", "tls", "tls_required", "wrong_cluster", "no_streams")
+_FATAL = (
+    "malformed", "invalid_argument", "unimplemented", "tls", "tls_required", "wrong_cluster", "no_streams",
+    "no_namespace", "namespaces_unsupported",
+)  # fmt: skip
 
 
 @dataclass
@@ -67,7 +70,7 @@ class Worker:
     the caller's event loop. A worker can start again after it has stopped. It does not run in a forked child.
 
     Args:
-        client: Provides the addresses and credentials. The default comes from the environment.
+        client: Provides the addresses, the credentials and the namespace. The default comes from the environment.
         concurrency: The maximum number of steps that run at once, from 1 to 1,000. A waiting function uses no slot.
         name: The display name. The default is the host name and the process id.
         domain: Serve only tasks that are routed to this domain. The worker does not change triggers, tools or step
@@ -415,12 +418,13 @@ class Service:
 def serve(*declarations: Declaration | type, **options: Any) -> None:
     """Serves all declared steps and functions, or the given ones, until SIGTERM or SIGINT.
 
-    It connects to PAWL_ADDR, and takes the options of `Worker`. If the program has not configured logging, it logs
-    to standard error at level INFO.
+    It connects to PAWL_ADDR and PAWL_NAMESPACE, and takes the options of `Worker`. If the program has not configured
+    logging, it logs to standard error at level INFO.
 
     Raises:
         TypeError, ValueError: An option or a declaration is invalid.
         ClusterError: The cluster has rejected the worker's credentials or declarations, or has been replaced.
+        NoNamespace: The namespace does not exist.
     """
     root = logging.getLogger()
     if all(isinstance(handler, TaskLogHandler) for handler in root.handlers):

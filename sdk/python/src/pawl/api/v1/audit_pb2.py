@@ -25,7 +25,7 @@ _sym_db = _symbol_database.Default()
 from google.protobuf import timestamp_pb2 as google_dot_protobuf_dot_timestamp__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x17pawl/api/v1/audit.proto\x12\x0bpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\xa3\x02\n\x0b\x41uditRecord\x12\r\n\x05\x63hain\x18\x01 \x01(\t\x12\x0e\n\x06number\x18\x02 \x01(\x04\x12\r\n\x05index\x18\x03 \x01(\x04\x12(\n\x04time\x18\x04 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x11\n\tnamespace\x18\x05 \x01(\t\x12\x0f\n\x07subject\x18\x06 \x01(\t\x12\x10\n\x08token_id\x18\x07 \x01(\t\x12\x0e\n\x06source\x18\x08 \x01(\t\x12\x11\n\toperation\x18\t \x01(\t\x12\x0e\n\x06\x61\x63tion\x18\n \x01(\t\x12\x0e\n\x06target\x18\x0b \x01(\t\x12\x0f\n\x07outcome\x18\x0c \x01(\t\x12\r\n\x05\x63ount\x18\r \x01(\x04\x12\x15\n\rprevious_hash\x18\x0e \x01(\t\x12\x0c\n\x04hash\x18\x0f \x01(\t\"\xe1\x01\n\x17ListAuditRecordsRequest\x12\r\n\x05\x63hain\x18\x01 \x01(\t\x12)\n\x05since\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12)\n\x05until\x18\x03 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x0f\n\x07subject\x18\x04 \x01(\t\x12\x0e\n\x06\x61\x63tion\x18\x05 \x01(\t\x12\x0e\n\x06target\x18\x06 \x01(\t\x12\x11\n\tascending\x18\x07 \x01(\x08\x12\r\n\x05limit\x18\x08 \x01(\x05\x12\x0e\n\x06\x63ursor\x18\t \x01(\t\"U\n\x18ListAuditRecordsResponse\x12)\n\x07records\x18\x01 \x03(\x0b\x32\x18.pawl.api.v1.AuditRecord\x12\x0e\n\x06\x63ursor\x18\x02 \x01(\t\"\x14\n\x12\x41uditStatusRequest\"L\n\x13\x41uditStatusResponse\x12\'\n\x06\x63hains\x18\x01 \x03(\x0b\x32\x17.pawl.api.v1.AuditChain\x12\x0c\n\x04sink\x18\x02 \x01(\t\"X\n\nAuditChain\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\r\n\x05\x66irst\x18\x02 \x01(\x04\x12\x0c\n\x04last\x18\x03 \x01(\x04\x12\x0c\n\x04head\x18\x04 \x01(\t\x12\x11\n\tdelivered\x18\x05 \x01(\x04\"H\n\x13SetAuditSinkRequest\x12\x0c\n\x04sink\x18\x01 \x01(\t\x12\x12\n\nrequest_id\x18\x02 \x01(\t\x12\x0f\n\x07\x64ry_run\x18\x03 \x01(\x08\"(\n\x14SetAuditSinkResponse\x12\x10\n\x08position\x18\x01 \x01(\t2\x8a\x02\n\x0c\x41uditService\x12X\n\x04List\x12$.pawl.api.v1.ListAuditRecordsRequest\x1a%.pawl.api.v1.ListAuditRecordsResponse\"\x03\x90\x02\x01\x12P\n\x06Status\x12\x1f.pawl.api.v1.AuditStatusRequest\x1a .pawl.api.v1.AuditStatusResponse\"\x03\x90\x02\x01\x12N\n\x07SetSink\x12 .pawl.api.v1.SetAuditSinkRequest\x1a!.pawl.api.v1.SetAuditSinkResponseB4Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x17pawl/api/v1/audit.proto\x12\x0bpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\xbd\x02\n\x0b\x41uditRecord\x12\r\n\x05\x63hain\x18\x01 \x01(\t\x12\x0e\n\x06number\x18\x02 \x01(\x04\x12\r\n\x05index\x18\x03 \x01(\x04\x12(\n\x04time\x18\x04 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x11\n\tnamespace\x18\x05 \x01(\t\x12\x0f\n\x07subject\x18\x06 \x01(\t\x12\x10\n\x08token_id\x18\x07 \x01(\t\x12\x0e\n\x06source\x18\x08 \x01(\t\x12\x11\n\toperation\x18\t \x01(\t\x12\x0e\n\x06\x61\x63tion\x18\n \x01(\t\x12\x0e\n\x06target\x18\x0b \x01(\t\x12\x0f\n\x07outcome\x18\x0c \x01(\t\x12\r\n\x05\x63ount\x18\r \x01(\x04\x12\x15\n\rprevious_hash\x18\x0e \x01(\t\x12\x0c\n\x04hash\x18\x0f \x01(\t\x12\x18\n\x10namespace_number\x18\x10 \x01(\r\"\xe1\x01\n\x17ListAuditRecordsRequest\x12\r\n\x05\x63hain\x18\x01 \x01(\t\x12)\n\x05since\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12)\n\x05until\x18\x03 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x0f\n\x07subject\x18\x04 \x01(\t\x12\x0e\n\x06\x61\x63tion\x18\x05 \x01(\t\x12\x0e\n\x06target\x18\x06 \x01(\t\x12\x11\n\tascending\x18\x07 \x01(\x08\x12\r\n\x05limit\x18\x08 \x01(\x05\x12\x0e\n\x06\x63ursor\x18\t \x01(\t\"U\n\x18ListAuditRecordsResponse\x12)\n\x07records\x18\x01 \x03(\x0b\x32\x18.pawl.api.v1.AuditRecord\x12\x0e\n\x06\x63ursor\x18\x02 \x01(\t\"\x14\n\x12\x41uditStatusRequest\"L\n\x13\x41uditStatusResponse\x12\'\n\x06\x63hains\x18\x01 \x03(\x0b\x32\x17.pawl.api.v1.AuditChain\x12\x0c\n\x04sink\x18\x02 \x01(\t\"X\n\nAuditChain\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\r\n\x05\x66irst\x18\x02 \x01(\x04\x12\x0c\n\x04last\x18\x03 \x01(\x04\x12\x0c\n\x04head\x18\x04 \x01(\t\x12\x11\n\tdelivered\x18\x05 \x01(\x04\"H\n\x13SetAuditSinkRequest\x12\x0c\n\x04sink\x18\x01 \x01(\t\x12\x12\n\nrequest_id\x18\x02 \x01(\t\x12\x0f\n\x07\x64ry_run\x18\x03 \x01(\x08\"(\n\x14SetAuditSinkResponse\x12\x10\n\x08position\x18\x01 \x01(\t2\x8a\x02\n\x0c\x41uditService\x12X\n\x04List\x12$.pawl.api.v1.ListAuditRecordsRequest\x1a%.pawl.api.v1.ListAuditRecordsResponse\"\x03\x90\x02\x01\x12P\n\x06Status\x12\x1f.pawl.api.v1.AuditStatusRequest\x1a .pawl.api.v1.AuditStatusResponse\"\x03\x90\x02\x01\x12N\n\x07SetSink\x12 .pawl.api.v1.SetAuditSinkRequest\x1a!.pawl.api.v1.SetAuditSinkResponseB4Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -38,21 +38,21 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_AUDITSERVICE'].methods_by_name['Status']._loaded_options = None
   _globals['_AUDITSERVICE'].methods_by_name['Status']._serialized_options = b'\220\002\001'
   _globals['_AUDITRECORD']._serialized_start=74
-  _globals['_AUDITRECORD']._serialized_end=365
-  _globals['_LISTAUDITRECORDSREQUEST']._serialized_start=368
-  _globals['_LISTAUDITRECORDSREQUEST']._serialized_end=593
-  _globals['_LISTAUDITRECORDSRESPONSE']._serialized_start=595
-  _globals['_LISTAUDITRECORDSRESPONSE']._serialized_end=680
-  _globals['_AUDITSTATUSREQUEST']._serialized_start=682
-  _globals['_AUDITSTATUSREQUEST']._serialized_end=702
-  _globals['_AUDITSTATUSRESPONSE']._serialized_start=704
-  _globals['_AUDITSTATUSRESPONSE']._serialized_end=780
-  _globals['_AUDITCHAIN']._serialized_start=782
-  _globals['_AUDITCHAIN']._serialized_end=870
-  _globals['_SETAUDITSINKREQUEST']._serialized_start=872
-  _globals['_SETAUDITSINKREQUEST']._serialized_end=944
-  _globals['_SETAUDITSINKRESPONSE']._serialized_start=946
-  _globals['_SETAUDITSINKRESPONSE']._serialized_end=986
-  _globals['_AUDITSERVICE']._serialized_start=989
-  _globals['_AUDITSERVICE']._serialized_end=1255
+  _globals['_AUDITRECORD']._serialized_end=391
+  _globals['_LISTAUDITRECORDSREQUEST']._serialized_start=394
+  _globals['_LISTAUDITRECORDSREQUEST']._serialized_end=619
+  _globals['_LISTAUDITRECORDSRESPONSE']._serialized_start=621
+  _globals['_LISTAUDITRECORDSRESPONSE']._serialized_end=706
+  _globals['_AUDITSTATUSREQUEST']._serialized_start=708
+  _globals['_AUDITSTATUSREQUEST']._serialized_end=728
+  _globals['_AUDITSTATUSRESPONSE']._serialized_start=730
+  _globals['_AUDITSTATUSRESPONSE']._serialized_end=806
+  _globals['_AUDITCHAIN']._serialized_start=808
+  _globals['_AUDITCHAIN']._serialized_end=896
+  _globals['_SETAUDITSINKREQUEST']._serialized_start=898
+  _globals['_SETAUDITSINKREQUEST']._serialized_end=970
+  _globals['_SETAUDITSINKRESPONSE']._serialized_start=972
+  _globals['_SETAUDITSINKRESPONSE']._serialized_end=1012
+  _globals['_AUDITSERVICE']._serialized_start=1015
+  _globals['_AUDITSERVICE']._serialized_end=1281
 # @@protoc_insertion_point(module_scope)

@@ -7,7 +7,7 @@ from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Map
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class AuditRecord(_message.Message):
-    __slots__ = ("chain", "number", "index", "time", "namespace", "subject", "token_id", "source", "operation", "action", "target", "outcome", "count", "previous_hash", "hash")
+    __slots__ = ("chain", "number", "index", "time", "namespace", "subject", "token_id", "source", "operation", "action", "target", "outcome", "count", "previous_hash", "hash", "namespace_number")
     CHAIN_FIELD_NUMBER: _ClassVar[int]
     NUMBER_FIELD_NUMBER: _ClassVar[int]
     INDEX_FIELD_NUMBER: _ClassVar[int]
@@ -23,6 +23,7 @@ class AuditRecord(_message.Message):
     COUNT_FIELD_NUMBER: _ClassVar[int]
     PREVIOUS_HASH_FIELD_NUMBER: _ClassVar[int]
     HASH_FIELD_NUMBER: _ClassVar[int]
+    NAMESPACE_NUMBER_FIELD_NUMBER: _ClassVar[int]
     chain: str
     number: int
     index: int
@@ -38,7 +39,8 @@ class AuditRecord(_message.Message):
     count: int
     previous_hash: str
     hash: str
-    def __init__(self, chain: _Optional[str] = ..., number: _Optional[int] = ..., index: _Optional[int] = ..., time: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., namespace: _Optional[str] = ..., subject: _Optional[str] = ..., token_id: _Optional[str] = ..., source: _Optional[str] = ..., operation: _Optional[str] = ..., action: _Optional[str] = ..., target: _Optional[str] = ..., outcome: _Optional[str] = ..., count: _Optional[int] = ..., previous_hash: _Optional[str] = ..., hash: _Optional[str] = ...) -> None: ...
+    namespace_number: int
+    def __init__(self, chain: _Optional[str] = ..., number: _Optional[int] = ..., index: _Optional[int] = ..., time: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., namespace: _Optional[str] = ..., subject: _Optional[str] = ..., token_id: _Optional[str] = ..., source: _Optional[str] = ..., operation: _Optional[str] = ..., action: _Optional[str] = ..., target: _Optional[str] = ..., outcome: _Optional[str] = ..., count: _Optional[int] = ..., previous_hash: _Optional[str] = ..., hash: _Optional[str] = ..., namespace_number: _Optional[int] = ...) -> None: ...
 
 class ListAuditRecordsRequest(_message.Message):
     __slots__ = ("chain", "since", "until", "subject", "action", "target", "ascending", "limit", "cursor")
