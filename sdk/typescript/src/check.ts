@@ -11,6 +11,7 @@ import { Observer } from './replay/observer.js'
 import { entityRef } from './replay/records.js'
 import type { CallOptions } from './rpc/connection.js'
 import { PawlError } from './rpc/error.js'
+import { withNamespaceFlag } from './rpc/namespace.js'
 import { requireNode } from './runtime.js'
 import { aliasProblems, sourceProblems } from './source-scan.js'
 import { Catalog, type Declaration, isForwardOnly, queueOf } from './spec.js'
@@ -102,7 +103,8 @@ async function* checkFunctions(
     const warnOnce = (subject: string, text: string) => warnings.set(subject, warnings.get(subject) ?? text)
     for await (const execution of client.search(openExecutions(name, query), { signal })) {
       try {
-        const [stalls, reason] = await replay(client, catalog, execution, { signal }, observer, warnOnce)
+        const [stalls, problem] = await replay(client, catalog, execution, { signal }, observer, warnOnce)
+        const reason = withNamespaceFlag(problem, client.connection.settings.namespace)
         if (reason) yield { executionId: execution.id, function: name, stalls, reason }
       } catch (error) {
         if (!(error instanceof PawlError && error.code === 'not_found')) throw error // It was deleted meanwhile.

@@ -28,6 +28,11 @@ export abstract class StepScope {
   abstract emit(chunk: unknown): Promise<void> | void
   abstract flush(): Promise<void> | void
 
+  /** The namespace that the step's worker has selected, or undefined outside a worker. */
+  get namespace(): string | undefined {
+    return undefined
+  }
+
   /** Replaces the notes for the next attempt. It never throws. */
   saveNotes(notes: object): void {
     this.notes = notes

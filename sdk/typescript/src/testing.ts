@@ -13,7 +13,7 @@ import { describeStalls, stalledCalls, StallWatcher } from './testing/stalled-ca
 import { KitWorkers } from './testing/workers.js'
 import { Observer } from './replay/observer.js'
 import { requireFeature } from './rpc/features.js'
-import { noCredentials, openSandboxes, type Sandbox } from './testing/sandboxes.js'
+import { noEnvironment, openSandboxes, type Sandbox } from './testing/sandboxes.js'
 import { type ServerProcess, startServer } from './server-process.js'
 import { type Declaration, declared, queueOf, type Spec, spec } from './spec.js'
 import type { Frozen, JsonObject } from './types.js'
@@ -60,7 +60,7 @@ export interface KitOptions extends Pick<
  */
 export async function testKit(test?: TestContext, options: KitOptions = {}): Promise<Kit> {
   const args = ['sandbox', '--skip-time', '--nodes', String(options.nodes ?? 1)]
-  const sandbox = await startServer(args, { binary: options.binary })
+  const sandbox = await startServer(args, { binary: options.binary, env: { ...process.env, PAWL_NAMESPACE: '' } })
   const { addr, control } = sandbox.ready
   let kit: Kit | undefined
   try {
@@ -113,7 +113,7 @@ export class Kit {
     private readonly options: KitOptions,
   ) {
     const { serve, concurrency, logger, resources, middleware, stepDomain, triggers = false } = options
-    this.client = new Client({ address, ...noCredentials })
+    this.client = new Client({ address, ...noEnvironment })
     this.workers = new KitWorkers({ address, serve, concurrency, logger, resources, middleware, stepDomain }, (error) =>
       this.problems.push(`the worker failed: ${error.message}`),
     )

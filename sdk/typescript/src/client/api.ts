@@ -11,6 +11,7 @@ import { FunctionService } from '../gen/function_pb.js'
 import { HumanService } from '../gen/human_pb.js'
 import { IntegrationService } from '../gen/integration_pb.js'
 import { ListenerService } from '../gen/listener_pb.js'
+import { NamespaceService } from '../gen/namespace_pb.js'
 import { PolicyService } from '../gen/policy_pb.js'
 import { QueueService } from '../gen/queue_pb.js'
 import { RetentionService } from '../gen/retention_pb.js'
@@ -35,6 +36,7 @@ interface Services {
   human: typeof HumanService
   integrations: typeof IntegrationService
   listeners: typeof ListenerService
+  namespaces: typeof NamespaceService
   policies: typeof PolicyService
   providers: typeof ProviderService
   queues: typeof QueueService
@@ -59,6 +61,7 @@ const services: Services = {
   human: HumanService,
   integrations: IntegrationService,
   listeners: ListenerService,
+  namespaces: NamespaceService,
   policies: PolicyService,
   providers: ProviderService,
   queues: QueueService,

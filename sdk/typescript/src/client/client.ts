@@ -8,13 +8,14 @@ import { checkInput } from '../input-check.js'
 import { stringify } from '../json.js'
 import { type Logger, warner, warnOfIgnoredInput } from '../log.js'
 import { encode, encodeInput, encodeObject, type Format } from '../payload.js'
-import { currentBranch } from '../replay/branch.js'
+import { currentBranch, scope } from '../replay/branch.js'
 import { type CallOptions, Connection } from '../rpc/connection.js'
 import { fromDetail, PawlError } from '../rpc/error.js'
 import { requireFeature } from '../rpc/features.js'
 import type { ConnectionOptions } from '../rpc/settings.js'
 import { findSandbox, settingsFor } from '../testing/sandboxes.js'
 import { declaredFunction, isForwardOnly, requestsOf, type Spec, spec } from '../spec.js'
+import { StepScope } from '../step-scope.js'
 import { currentTrace } from '../tracing.js'
 import type { JsonObject } from '../types.js'
 import { protocol } from '../work-stream/messages.js'
@@ -140,7 +141,7 @@ export class Client {
   /**
    * Creates a client without connecting.
    *
-   * @throws `TypeError` if an address, a credential or an environment variable is invalid.
+   * @throws `TypeError` if an address, a credential, the namespace or an environment variable is invalid.
    */
   constructor(options: ClientOptions = {}) {
     this.logger = options.logger ?? console
@@ -451,7 +452,21 @@ function startRequest(target: Target, value: unknown, options: StartOptions): St
 
 let shared: Client | undefined
 
-/** Returns the client that start, run and execution use by default. The environment configures it. */
+/** For each default client, its copies for the workers of other namespaces. */
+const copies = new WeakMap<Client, Map<string, Client>>()
+
+/**
+ * Returns the client that start, run and execution use by default. The environment configures it, but in a step it has
+ * the namespace of the step's worker.
+ */
 export function defaultClient(): Client {
-  return findSandbox()?.client ?? (shared ??= new Client())
+  const client = findSandbox()?.client ?? (shared ??= new Client())
+  const { settings } = client.connection
+  const step = scope.getStore()
+  const namespace = step instanceof StepScope ? step.namespace : undefined
+  if (namespace === undefined || namespace === settings.namespace) return client
+  const byNamespace = copies.get(client) ?? new Map<string, Client>()
+  const copy = byNamespace.get(namespace) ?? new Client({ ...settings, namespace })
+  copies.set(client, byNamespace.set(namespace, copy))
+  return copy
 }

@@ -109,7 +109,8 @@ export type ErrorDetail = Message<"pawl.api.v1.ErrorDetail"> & {
    *
    * An HTTP-level check failed: foreign (a cross-site request, or a host name that is not allowed),
    * wrong_cluster (the request is for another cluster), late_body (the request body timed out),
-   * tls_required (the request was sent in plain text).
+   * tls_required (the request was sent in plain text), no_namespace (the selected namespace does not
+   * exist).
    *
    * The caller was refused: unauthenticated, permission_denied. The codes reconsider and forbidden are
    * internal, and do not reach clients.

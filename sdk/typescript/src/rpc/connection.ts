@@ -9,8 +9,10 @@ import { currentTrace } from '../tracing.js'
 import { Backoff, pause } from './backoff.js'
 import { encodeMessage } from './encoder.js'
 import { fromDownload, fromResponse, fromWire, PawlError, type WireError } from './error.js'
+import { requireFeature } from './features.js'
 import { frame, FrameReader } from './frames.js'
 import { type Headers, Http1Link, Http2Link, type Receiver, type Sender } from './link.js'
+import { isCustomNamespace, isScoped } from './namespace.js'
 import { type Node, Nodes } from './nodes.js'
 import { Credentials, type Settings } from './settings.js'
 
@@ -85,6 +87,7 @@ export class Connection {
   }
 
   set cluster(id: string) {
+    if (id !== this.nodes.cluster) this.features = []
     this.nodes.cluster = id
   }
 
@@ -98,7 +101,7 @@ export class Connection {
     const trace = traced.has(method.input.name) ? currentTrace() : undefined
     const send = (node: Node) => this.exchange(node, method, body, limit, signal, trace)
     const dryRun = 'dryRun' in init && init.dryRun === true
-    return (await this.retry(send, { reads: reads || dryRun, repeatable, signal })).message
+    return (await this.retry(method, send, { reads: reads || dryRun, repeatable, signal })).message
   }
 
   /** Returns the JSON body of a GET request. It retries like call, and its timeout restarts whenever data arrives. */
@@ -122,10 +125,11 @@ export class Connection {
         signal?.removeEventListener('abort', abort)
       }
     }
-    return this.retry(send, { reads: true, repeatable: true, signal })
+    return this.retry(path, send, { reads: true, repeatable: true, signal })
   }
 
   private async retry<T>(
+    target: DescMethod | string,
     send: (node: Node) => Promise<T>,
     { reads, repeatable, signal }: CallOptions & { reads: boolean; repeatable: boolean },
   ): Promise<T> {
@@ -134,7 +138,7 @@ export class Connection {
     for (let unknown = false, renewed = false; ;) {
       const authorization = this.credentials.authorization()
       try {
-        const node = await this.pick(signal)
+        const node = await this.pickFor(target, signal)
         const response = await send(node)
         this.nodes.responded(node)
         return response
@@ -150,7 +154,8 @@ export class Connection {
           await pause(backoff.next(error.code === 'overloaded' ? error.retryAfterMillis : 0), signal)
         } else {
           // Only a response of the state machine also settles the outcome of earlier tries.
-          const unsettled = /^(unauthenticated|permission_denied|wrong_cluster|tls|tls_required|closed)$/
+          const unsettled =
+            /^(unauthenticated|permission_denied|wrong_cluster|tls|tls_required|closed|no_namespace|namespaces_unsupported)$/
           error.definite = error.temporary || unsettled.test(error.code) ? !unknown : error.definite || reads
           throw error
         }
@@ -165,7 +170,7 @@ export class Connection {
     signal?: AbortSignal,
     decode = (bytes: Uint8Array) => fromBinary<O>(method.output, bytes),
   ): Promise<Stream<I>> {
-    const node = await this.pick(signal)
+    const node = await this.pickFor(method, signal)
     if (method.methodKind === 'bidi_streaming' && node.unaryOnly) {
       throw new PawlError(
         'no_streams',
@@ -245,6 +250,27 @@ export class Connection {
     this.closed = true
     for (const node of this.nodes.all) node.link?.close()
     for (const sender of this.senders) sender.abort(new PawlError('unreachable', 'the connection was closed', false))
+  }
+
+  private needsConfirmation(target: DescMethod | string): boolean {
+    return isCustomNamespace(this.settings.namespace) && !this.features.includes('namespaces') && isScoped(target)
+  }
+
+  /** Like pick, but throws if the cluster would ignore the namespace of the request. */
+  private pickFor(target: DescMethod | string, signal: AbortSignal | undefined): Promise<Node> {
+    return this.needsConfirmation(target) ? this.confirmNamespace(signal) : this.pick(signal)
+  }
+
+  private async confirmNamespace(signal: AbortSignal | undefined): Promise<Node> {
+    await this.pick(signal) // During an outage, this fails without a retry, so the caller's own limits apply.
+    try {
+      await requireFeature(this, 'namespaces', { signal })
+    } catch (error) {
+      if (!(error instanceof PawlError) || error.code !== 'unimplemented') throw error
+      const advice = `namespace "${this.settings.namespace}" needs Pawl 0.6.0 or later on every server`
+      throw new PawlError('namespaces_unsupported', `the cluster does not support namespaces; ${advice}`)
+    }
+    return this.pick(signal)
   }
 
   /** Returns a node of the client's cluster. Its errors are definite, because the request has not been sent. */
@@ -340,7 +366,10 @@ export class Connection {
     const authorization = this.credentials.authorization()
     if (authorization) headers.authorization = authorization
     if (this.nodes.cluster) headers['pawl-cluster'] = this.nodes.cluster
+    if (this.settings.namespace) headers['pawl-namespace'] = this.settings.namespace
     if (this.closed) throw new PawlError('closed', 'the client is closed')
+    // The connection may have adopted another cluster since pickFor.
+    if (this.needsConfirmation(target)) throw new PawlError('unreachable', 'the development server has restarted')
     if (!node.link?.usable) {
       const tls = () => this.credentials.tls()
       node.link = node.http1 ? new Http1Link(node, tls) : new Http2Link(node, tls(), this.settings.keepaliveMillis)

@@ -39,6 +39,11 @@ export class PawlError extends Error {
   get temporary(): boolean {
     return temporaryCodes.has(this.code)
   }
+
+  /** Reports whether a start was refused because the namespace has reached its quota of open executions. */
+  get quotaExceeded(): boolean {
+    return this.code === 'exhausted' && this.field === 'max_open'
+  }
 }
 
 export function fromDetail(detail: ErrorDetail): PawlError {

@@ -21,6 +21,7 @@ export type Feature =
   | 'compensation_selection'
   | 'message_order'
   | 'forward_only'
+  | 'namespaces'
 
 const descriptions: Partial<Record<Feature, string>> = {
   forward_only: " functions (pawl.durableFn and the rules '0.6')",

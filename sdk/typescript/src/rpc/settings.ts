@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { type Duration, toMillis } from '../duration.js'
 import { messageOf } from '../errors.js'
+import { resolveNamespace } from './namespace.js'
 
 /** Allows a failover from a frozen node within two seconds. */
 export const defaultKeepaliveMillis = 1400
@@ -9,6 +10,12 @@ export const defaultKeepaliveMillis = 1400
 export interface ConnectionOptions {
   /** The addresses of the nodes, as a list or separated by commas. Default: PAWL_ADDR, or else 127.0.0.1:8080. */
   address?: string | readonly string[]
+  /**
+   * The namespace of all requests. Default: PAWL_NAMESPACE. With an empty name, the cluster uses the namespace of the
+   * caller's account, or else `default`. Requests fail with the code `no_namespace` if it does not exist, and with
+   * `namespaces_unsupported` if the cluster is too old.
+   */
+  namespace?: string
   /** An access token or a JWT. Default: PAWL_TOKEN. */
   token?: string
   /** A file with the token, which may be replaced at any time. Default: PAWL_TOKEN_FILE. */
@@ -45,6 +52,7 @@ export function resolveSettings(options: ConnectionOptions, env = process.env): 
   }
   return {
     address: (typeof address === 'string' ? address.split(',') : address).map((a) => a.trim()).filter(Boolean),
+    namespace: resolveNamespace(options.namespace, env),
     token,
     tokenFile: options.tokenFile ?? (token || options.token === '' ? '' : (env.PAWL_TOKEN_FILE ?? '')),
     caFile: options.caFile ?? env.PAWL_CA_FILE ?? '',

@@ -5,6 +5,7 @@ import { type Duration, toMillis } from '../duration.js'
 import { messageOf } from '../errors.js'
 import { warner } from '../log.js'
 import { register } from '../register.js'
+import { resolveNamespace } from '../rpc/namespace.js'
 import { requireNode } from '../runtime.js'
 import type { WorkerOptions } from '../worker/worker.js'
 import { connectMillis, exitIsPending, Invocation, unreachable } from './invocation.js'
@@ -35,7 +36,7 @@ interface Incoming {
  * Set `PAWL_BUILD`, and connect the URL with `pawl build wake`. A step that outlasts the invocation is aborted, and its
  * attempt fails unless it has saved a new checkpoint. If the step does not stop, the handler ends the process.
  *
- * @throws `TypeError` if a duration is invalid. `pawl build wake` reports other configuration errors.
+ * @throws `TypeError` if a duration or the namespace is invalid. `pawl build wake` reports other configuration errors.
  */
 export function handler(options: HandlerOptions): (request: Request) => Promise<Response> {
   const respond = responder(options)
@@ -72,6 +73,7 @@ async function nodeBody(req: IncomingMessage & { body?: unknown }): Promise<Buff
 }
 
 function responder({ maxDuration, stepBudget, secret, ...options }: HandlerOptions) {
+  resolveNamespace(options.namespace) // It throws for an invalid name.
   const duration = toMillis(maxDuration)
   const budget = stepBudget === undefined ? undefined : toMillis(stepBudget)
   return async ({ method, header, body, disconnected }: Incoming) => {

@@ -18,8 +18,8 @@ export interface Sandbox {
 
 export const openSandboxes = new Set<Sandbox>()
 
-/** The options that keep the credentials in the environment away from a sandbox. */
-export const noCredentials = { token: '', caFile: '', certFile: '', keyFile: '' }
+/** The options that keep the credentials and the namespace in the environment away from a sandbox. */
+export const noEnvironment = { namespace: '', token: '', caFile: '', certFile: '', keyFile: '' }
 
 /** Returns the open sandbox at an address. Without an address, it returns the only open sandbox. */
 export function findSandbox(address?: ConnectionOptions['address']): Sandbox | undefined {
@@ -30,12 +30,12 @@ export function findSandbox(address?: ConnectionOptions['address']): Sandbox | u
   return open[0]
 }
 
-/** Like resolveSettings, but an open sandbox replaces the cluster and the credentials of the environment. */
+/** Like resolveSettings, but an open sandbox replaces the cluster, the credentials and the namespace of the environment. */
 export function settingsFor(options: ConnectionOptions): Settings {
   const sandbox = findSandbox(options.address)
-  return resolveSettings(
-    sandbox ? { ...noCredentials, ...options, address: options.address ?? sandbox.address } : options,
-  )
+  if (!sandbox) return resolveSettings(options)
+  const { address = sandbox.address, namespace = '' } = options
+  return resolveSettings({ ...noEnvironment, ...options, address, namespace })
 }
 
 function hosts(address: string | readonly string[]): string[] {

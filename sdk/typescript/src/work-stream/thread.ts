@@ -22,6 +22,11 @@ const credentialMillis = 300_000
 const acceptedMillis = 12_000
 
 const { config, claims } = workerData as ThreadData
+/** Another stream would fail with the same error. */
+const fatalCodes = new Set([
+  ...['malformed', 'invalid_argument', 'unimplemented', 'wrong_cluster', 'cluster_replaced', 'tls', 'tls_required'],
+  ...['no_streams', 'no_namespace', 'namespaces_unsupported'],
+])
 const post = (events: WorkStreamEvent[]) => parentPort?.postMessage(events.map(packEvent))
 const warn = (message: string) => post([{ type: 'warning', message }])
 const connection = new Connection(config.settings, warn)
@@ -108,11 +113,7 @@ function tolerate(error: unknown): PawlError {
     if (performance.now() - conflictAt > enableMillis) throw error
   } else if (!registered && !error.temporary) {
     throw error
-  } else if (
-    /^(malformed|invalid_argument|unimplemented|wrong_cluster|cluster_replaced|tls|tls_required|no_streams)$/.test(
-      error.code,
-    )
-  ) {
+  } else if (fatalCodes.has(error.code)) {
     throw error
   }
   return error

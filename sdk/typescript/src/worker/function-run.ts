@@ -7,6 +7,7 @@ import { difference } from '../replay/machine.js'
 import { entityRef } from '../replay/records.js'
 import { PawlError } from '../rpc/error.js'
 import { type Feature, requireFeature } from '../rpc/features.js'
+import { withNamespaceFlag } from '../rpc/namespace.js'
 import { isForwardOnly, rulesOf, type Spec } from '../spec.js'
 import type { Dispatcher } from './dispatcher.js'
 import type { StepRun } from './step-run.js'
@@ -473,9 +474,10 @@ export class FunctionRun {
   }
 
   /** Fails the function's attempt, so that the cluster dispatches the function again after a delay. */
-  private stall(reason: string, codeMismatch = false, error?: unknown): void {
+  private stall(problem: string, codeMismatch = false, error?: unknown): void {
     const { executionId, retry, type } = this.task
-    const { warn, options } = this.dispatcher
+    const { warn, options, connection } = this.dispatcher
+    const reason = withNamespaceFlag(problem, connection.settings.namespace)
     const details = withTraceOf(reason, error)
     warn(`function stalled: ${type}, execution ${executionId}, attempt ${retry + 1}: ${details}`)
     options.hooks.stalled?.(executionId, details)

@@ -114,6 +114,10 @@ export class StepRun extends StepScope {
     return this.dispatcher.options.logger
   }
 
+  override get namespace(): string {
+    return this.dispatcher.connection.settings.namespace
+  }
+
   /** The worker's clock, which includes skipped time. */
   get now(): () => number {
     return this.dispatcher.now
