@@ -73,8 +73,18 @@ func (b *Backup) closeHistory() error {
 // Digest returns the digest of State. The cluster had the same one at the backup's index.
 func (b *Backup) Digest() fsm.Digest { return b.state.View().Digest() }
 
-// Secrets returns the names and the encrypted values of the secrets.
-func (b *Backup) Secrets() iter.Seq2[string, string] { return b.state.View().Sealed() }
+// Secrets returns the names and the encrypted values of the secrets of all namespaces. A name may occur more than once.
+func (b *Backup) Secrets() iter.Seq2[string, string] {
+	return func(yield func(name, encrypted string) bool) {
+		for v := range b.state.View().EachNamespace() {
+			for name, encrypted := range v.Sealed() {
+				if !yield(name, encrypted) {
+					return
+				}
+			}
+		}
+	}
+}
 
 // Executions counts the running and the finished executions, including the archived ones.
 func (b *Backup) Executions() (running, ended int) {
