@@ -16,8 +16,9 @@ import (
 // dialer opens the connections of one link, and remembers why there is none, or none
 // that can be used: the libraries go on trying, and say only that time ran out.
 type dialer struct {
-	net *net.Dialer
-	tls *tls.Config // nil for plain connections
+	policy web.Policy
+	net    *net.Dialer
+	tls    *tls.Config // nil for plain connections
 
 	mu   sync.Mutex
 	last error // why the other side cannot be used, if that is known
@@ -25,11 +26,14 @@ type dialer struct {
 }
 
 func newDialer(p web.Policy, secured *tls.Config) *dialer {
-	return &dialer{net: web.Dialer(p), tls: secured}
+	return &dialer{policy: p, net: web.Dialer(p), tls: secured}
 }
 
 func (d *dialer) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	c, err := d.net.DialContext(ctx, network, address)
+	if err == nil {
+		c = d.policy.Guard(c)
+	}
 	if err == nil && d.tls != nil {
 		c, err = d.secure(ctx, c, address)
 	}

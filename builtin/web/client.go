@@ -36,10 +36,17 @@ const (
 // Cause gives what can be shown. The client uses the proxy variables that are set at this call.
 func Client(p Policy) *http.Client {
 	dialer := Dialer(p)
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+		c, err := dialer.DialContext(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return p.Guard(c), nil
+	}
 	return &http.Client{
 		CheckRedirect: redirect,
 		Transport: withProxy(p, &http.Transport{
-			DialContext: dialer.DialContext, ForceAttemptHTTP2: true, TLSHandshakeTimeout: ConnectTimeout,
+			DialContext: dial, ForceAttemptHTTP2: true, TLSHandshakeTimeout: ConnectTimeout,
 			MaxResponseHeaderBytes: maxHeader, MaxConnsPerHost: MaxConnections,
 			MaxIdleConns: maxIdle, MaxIdleConnsPerHost: maxIdle, IdleConnTimeout: idleTime,
 		}),
