@@ -31,7 +31,10 @@ func (r *Request) CutNamespacePrefix(h *http.Request) {
 	name, rest, _ := strings.Cut(rest, "/")
 	u := *h.URL
 	r.prefix, u.Path = namespacePrefix+name, "/"+rest
-	if u.RawPath = strings.TrimPrefix(u.RawPath, r.prefix); isMetadata {
+	if segments := strings.SplitN(u.RawPath, "/", 4); len(segments) == 4 { // The prefix may have escaped letters too.
+		u.RawPath = "/" + segments[3]
+	}
+	if isMetadata {
 		u.Path, u.RawPath = mcpserver.MetadataRoot+u.Path, ""
 	}
 	h.URL = &u
