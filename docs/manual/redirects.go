@@ -175,6 +175,7 @@ var redirects = map[string]string{
 	"/docs/compensation#earlier-rounds":        "/docs/classic#earlier-rounds",
 	"/docs/console#parked-and-uncertain-calls": "/docs/repair#in-the-console",
 	"/docs/console#repair-plans":               "/docs/repair#in-the-console",
+	"/docs/draining":                           "/docs/builds#draining-a-build",
 	"/docs/draining#repair-on-another-build":   "/docs/builds#repair-on-another-build",
 	"/docs/draining#scripts":                   "/docs/builds#draining-in-a-script",
 	"/docs/draining#which-executions-move":     "/docs/builds#which-executions-move",
