@@ -1,8 +1,6 @@
 package command
 
 import (
-	"net/netip"
-
 	"github.com/pawlhq/pawl/fsm/access"
 	"github.com/pawlhq/pawl/fsm/store"
 	"github.com/pawlhq/pawl/fsm/types"
@@ -74,8 +72,8 @@ func checkNamespaceSettings(x *access.NamespaceSettings) *Rejection {
 		return BadField("allow_addresses", "cannot be set for default, which uses the node setting allow_addresses")
 	}
 	for _, text := range x.AllowAddresses {
-		if _, err := netip.ParsePrefix(text); err != nil {
-			return BadField("allow_addresses", Quote(Truncate(text)), " is not an address range such as 10.1.0.0/16")
+		if rej := CheckName("allow_addresses", text, true); rej != nil { // The API checks their syntax.
+			return rej
 		}
 	}
 	return FirstRejection(CheckNamespaceName("name", x.Name), checkDescription(x.Description))

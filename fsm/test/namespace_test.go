@@ -66,6 +66,7 @@ func TestRandomHistoriesInANamespaceLeaveTheOthersEmpty(t *testing.T) {
 	first := seed.Of(t)
 	for i := range seed.Runs(t, 20) {
 		c := newChaos(t, (first+i)*4+1+i%3, &coverage{done: map[string]int{}, refused: map[command.Code]int{}})
+		c.signs = true
 		other := c.createNamespace("other")
 		c.in(c.createNamespace("own"))
 		c.setUp()

@@ -120,7 +120,11 @@ func (w *twin) apply(e *command.Entry) *state.Applied {
 	if w.index%5 == 0 { // Alternate between spilling single payloads and whole records.
 		archive.ConfigurePacking(w.b, store.Packing{Inline: [...]int{16, state.LargePayload}[w.index%2]})
 	}
-	w.b.Pack(store.Step{Now: int64(w.index), Most: 1 << 16, Spill: aside, Urgent: true, Idle: w.signs && !w.blind})
+	w.b.Enter(types.DefaultNamespace)
+	w.b.EachSet(func(set *store.Set) bool {
+		return set.Pack(store.Step{Now: int64(w.index), Most: 1 << 16, Spill: aside, Urgent: true, Idle: w.signs && !w.blind})
+	})
+	w.b.Enter(w.namespace)
 	if w.a.Digest() != w.b.Digest() {
 		w.t.Fatalf("index %d: digests differ", w.index)
 	}

@@ -7,16 +7,22 @@ type Namespace uint32
 const (
 	// DefaultNamespace always exists, and holds all data of a cluster that has created no other namespace.
 	DefaultNamespace Namespace = 0
-	// FirstNamespace and LastNamespace bound the numbers of all other namespaces. The lower ones are reserved for shards.
+	// FirstNamespace is the lowest number of any other namespace. In an id, the lower ones are reserved for shards.
 	FirstNamespace Namespace = 1024
-	LastNamespace  Namespace = 1<<12 - 1
+	// LastNamespace is the highest number that fits an id.
+	LastNamespace Namespace = 1<<12 - 1
 )
 
 // DefaultNamespaceName is the name of DefaultNamespace.
 const DefaultNamespaceName = "default"
 
 // Namespace returns the namespace in which an execution was started.
-func (e ExecID) Namespace() Namespace { return Namespace(e.Hi) & LastNamespace }
+func (e ExecID) Namespace() Namespace {
+	if n := Namespace(e.Hi) & LastNamespace; n >= FirstNamespace {
+		return n
+	}
+	return DefaultNamespace
+}
 
 // Namespace returns the namespace of the task's execution.
 func (t TaskID) Namespace() Namespace { return t.Exec.Namespace() }

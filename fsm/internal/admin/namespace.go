@@ -18,7 +18,7 @@ func Namespaces(s *state.State) []access.NamespaceInfo {
 	root, _ := s.NamespaceRow(types.DefaultNamespace)
 	list := []access.NamespaceInfo{root.NamespaceInfo}
 	for _, r := range s.Namespaces.From(types.FirstNamespace) {
-		if !r.Deleted {
+		if r.DeletedAt == 0 {
 			list = append(list, r.NamespaceInfo)
 		}
 	}
@@ -94,7 +94,7 @@ func DeleteNamespace(s *state.State, c *command.DeleteNamespace) (command.Result
 	if own.Executions.Len() > 0 || own.LastArchived > c.CheckedAt {
 		return command.Result{}, command.Reject(command.Conflict, "namespace ", command.Quote(c.Name), " was in use a moment ago; try again shortly")
 	}
-	r.Deleted, r.NamespaceSettings = true, access.NamespaceSettings{Name: r.Name}
+	r.DeletedAt, r.NamespaceSettings = max(s.Now.Micros(), s.LeftAt, 1), access.NamespaceSettings{Name: r.Name}
 	s.Namespaces.Put(r.Number, r)
 	if s.Access == nil {
 		return tokensChanged(s)

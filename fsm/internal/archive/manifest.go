@@ -115,12 +115,13 @@ func dropExpiredSegments(s *state.State) {
 // GroupExpiry returns a function that sets Expiring and Expired of a group.
 func GroupExpiry(s *state.State) func(types.Group) types.Group {
 	x := CurrentExpiry(s)
-	earliest, latest := forever, types.Micros(0)
-	for _, until := range x {
-		if until == forever { // The latest time at which a deleted namespace can have archived.
-			until = s.Now.Micros()
+	earliest, latest := types.Micros(1<<63-1), types.Micros(0)
+	for k, until := range x {
+		n, _ := types.Unscope(k.Definition)
+		if _, exists := s.NamespaceRow(n); exists { // The cutoff of a deleted namespace no longer advances.
+			earliest = min(earliest, until)
 		}
-		earliest, latest = min(earliest, until), max(latest, until)
+		latest = max(latest, until)
 	}
 	return func(g types.Group) types.Group {
 		if g.Mixed() {

@@ -115,9 +115,6 @@ func AdvanceCutoff(s *state.State, rule state.RetentionKey, until types.Micros) 
 // namespaces, so its definitions are scoped. It is safe for concurrent reads.
 type Expiry map[state.RetentionKey]types.Micros
 
-// forever is the cutoff of a deleted namespace, which had no unexpired execution.
-const forever types.Micros = 1<<63 - 1
-
 // CurrentExpiry returns the expiry cutoffs at the current time of s.
 func CurrentExpiry(s *state.State) Expiry {
 	x := Expiry{}
@@ -135,9 +132,9 @@ func CurrentExpiry(s *state.State) Expiry {
 			}
 		}
 	}
-	for n, r := range s.Namespaces.All() {
-		for status := types.Completed; r.Deleted && status <= types.Terminated; status++ {
-			x[state.RetentionKey{Definition: types.Scope(n, ""), Status: status}] = forever
+	for n, r := range s.Namespaces.All() { // A deleted namespace had no unexpired execution.
+		for status := types.Completed; r.DeletedAt != 0 && status <= types.Terminated; status++ {
+			x[state.RetentionKey{Definition: types.Scope(n, ""), Status: status}] = r.DeletedAt
 		}
 	}
 	return x

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"iter"
 	"slices"
-	"sync"
 
 	"github.com/pawlhq/pawl/fsm/access"
 	"github.com/pawlhq/pawl/fsm/command"
@@ -67,8 +66,8 @@ type NamespaceRow struct {
 	access.NamespaceInfo
 	// Generation is the number of earlier namespaces with this name; see State.WorkSecret.
 	Generation uint32
-	// Deleted rows stay, so that numbers and generations are not used twice.
-	Deleted bool
+	// DeletedAt is 0 while the namespace exists. The row stays, so that its number and generation are not used again.
+	DeletedAt types.Micros
 }
 
 func namespaceRowFields(f *store.Codec, n *types.Namespace, r *NamespaceRow) {
@@ -76,7 +75,7 @@ func namespaceRowFields(f *store.Codec, n *types.Namespace, r *NamespaceRow) {
 	store.Num(f, 20, &r.Number)
 	store.Signed(f, 21, &r.Created)
 	store.Num(f, 22, &r.Generation)
-	if f.Flag(23, &r.Deleted); f.Reading() {
+	if store.Signed(f, 23, &r.DeletedAt); f.Reading() {
 		*n = r.Number
 	}
 }
@@ -87,7 +86,7 @@ func (s *State) NamespaceRow(n types.Namespace) (NamespaceRow, bool) {
 	if n == types.DefaultNamespace {
 		r.Name, ok = types.DefaultNamespaceName, true
 	}
-	return r, ok && !r.Deleted
+	return r, ok && r.DeletedAt == 0
 }
 
 // WorkSecret returns the secret from which the identities of work derive in the current namespace. It depends on the
@@ -120,7 +119,7 @@ func (s *State) SyncNamespaces(configure func(*State)) {
 	root := s.namespaces[0]
 	next := []*NamespaceData{root}
 	for n, r := range s.Namespaces.From(types.FirstNamespace) {
-		if r.Deleted {
+		if r.DeletedAt != 0 {
 			continue
 		}
 		if s.NamespaceData = s.find(n); s.NamespaceData == nil {
@@ -171,7 +170,7 @@ func (s *State) EnterEach(yield func(types.Namespace) bool) {
 func (s *State) AllNamespaces() []*NamespaceData { return s.namespaces }
 
 // noData is what a reader sees of a namespace that does not exist.
-var noData = sync.OnceValue(func() *NamespaceData { return newNamespaceData(0, &store.Log{}).view() })
+var noData = newNamespaceData(0, &store.Log{}).view()
 
 // In returns a State for reading a namespace. It does not change s, so it is safe for a View.
 func (s *State) In(n types.Namespace) *State {
@@ -180,7 +179,7 @@ func (s *State) In(n types.Namespace) *State {
 	}
 	r := s.Reader()
 	if r.NamespaceData = s.find(n); r.NamespaceData == nil {
-		empty := *noData()
+		empty := *noData
 		empty.Namespace, r.NamespaceData = n, &empty
 	}
 	return r
@@ -215,12 +214,12 @@ func (s *State) Commit() {
 	}
 }
 
-// EachSet calls f with the tables of every namespace, and reports whether any call returned true. f may change how rows
+// EachSet calls f in every namespace with its tables, and reports whether any call returned true. f may change how rows
 // are stored, but not their contents.
 func (s *State) EachSet(f func(*store.Set) bool) (some bool) {
-	for _, x := range s.namespaces {
-		x.viewed = nil // It would keep the old form of the rows in memory.
-		some = f(x.Set) || some
+	for range s.EnterEach {
+		s.viewed = nil // It would keep the old form of the rows in memory.
+		some = f(s.Set) || some
 	}
 	return some
 }

@@ -48,7 +48,7 @@ func TryCommand(x *Shelf, b command.Body) command.Result {
 	s := StateOf(x.view)
 	apply.Begin(s, s.Index+1, &command.Entry{Work: command.MaxWork})
 	s.Scratch.Steps, s.Scratch.DryRun = state.MaxSteps, true
-	return apply.RunCommand(s, &command.Command{Body: b})
+	return apply.RunCommand(s, command.NewCommand(s.Namespace, b))
 }
 
 func (x *Shelf) tryBulk(c command.Bulk) command.Result {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/pawlhq/pawl/fsm"
@@ -39,15 +40,23 @@ func (x *namespaces) List(ctx context.Context, _ *apiv1.ListNamespacesRequest) (
 
 // Create creates a namespace.
 func (x *namespaces) Create(ctx context.Context, req *apiv1.CreateNamespaceRequest) (*apiv1.NamespaceChangeResponse, error) {
-	settings := access.NamespaceSettings{Name: req.Name, Description: req.Description, MaxOpen: req.MaxOpen, AllowAddresses: addressRanges(req.AllowAddresses)}
+	ranges, err := addressRanges(req.AllowAddresses)
+	if err != nil {
+		return nil, err
+	}
+	settings := access.NamespaceSettings{Name: req.Name, Description: req.Description, MaxOpen: req.MaxOpen, AllowAddresses: ranges}
 	return x.change(ctx, &fsm.CreateNamespace{Settings: settings}, req.DryRun, req.RequestId)
 }
 
 // Update changes the settings of a namespace.
 func (x *namespaces) Update(ctx context.Context, req *apiv1.UpdateNamespaceRequest) (*apiv1.NamespaceChangeResponse, error) {
+	ranges, err := addressRanges(req.AllowAddresses.GetRanges())
+	if err != nil {
+		return nil, err
+	}
 	return x.change(ctx, &fsm.UpdateNamespace{
 		Settings: access.NamespaceSettings{
-			Name: req.Name, Description: req.GetDescription(), MaxOpen: req.GetMaxOpen(), AllowAddresses: addressRanges(req.AllowAddresses.GetRanges()),
+			Name: req.Name, Description: req.GetDescription(), MaxOpen: req.GetMaxOpen(), AllowAddresses: ranges,
 		},
 		SetsDescription: req.Description != nil, SetsMaxOpen: req.MaxOpen != nil, SetsAllowAddresses: req.AllowAddresses != nil,
 	}, req.DryRun, req.RequestId)
@@ -108,13 +117,18 @@ func (x *namespaces) change(ctx context.Context, body fsm.Body, dryRun bool, req
 	return &apiv1.NamespaceChangeResponse{}, nil
 }
 
-// addressRanges converts single addresses to ranges. It leaves the rejection of other texts to the command.
-func addressRanges(texts []string) (ranges []string) {
+// addressRanges checks a list of address ranges, and converts single addresses to ranges.
+func addressRanges(texts []string) (ranges []string, _ error) {
 	for _, text := range texts {
-		if a, err := netip.ParseAddr(text); err == nil && a.Zone() == "" {
-			text = netip.PrefixFrom(a, a.BitLen()).String()
+		prefix, err := netip.ParsePrefix(text)
+		if a, single := netip.ParseAddr(text); single == nil && a.Zone() == "" {
+			prefix, err = netip.PrefixFrom(a, a.BitLen()), nil
 		}
-		ranges = append(ranges, text)
+		if err != nil || prefix.Addr().Is4In6() {
+			problem := strconv.Quote(wire.Truncate(text, fsm.MaxName)) + " is neither an IP address nor a range such as 10.1.0.0/16"
+			return nil, wire.ChangeError(wire.BadField("allowAddresses", problem))
+		}
+		ranges = append(ranges, prefix.String())
 	}
-	return ranges
+	return ranges, nil
 }
