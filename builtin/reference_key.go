@@ -6,7 +6,6 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/expr"
-	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // referencePurpose derives a reference key from the primary key. It is part of the data format.
@@ -20,7 +19,7 @@ func (k *Keys) ReferenceKey(n fsm.Namespace) (key fsm.ReferenceKey, encrypt func
 	if err != nil {
 		return key, nil, err
 	}
-	name, secret := expr.EncryptedPrefix+primary.ID().String(), primary.Derive(types.Scope(n, referencePurpose))
+	name, secret := expr.EncryptedPrefix+primary.ID().String(), primary.Derive(fsm.Scope(n, referencePurpose))
 	value, err := k.Seal(name, string(secret))
 	c := cipherOf(name, secret)
 	return fsm.ReferenceKey{Name: name, Value: value}, func(text string) string {

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/fsm/types"
 	"github.com/pawlhq/pawl/internal/syncx"
 	"github.com/pawlhq/pawl/meter"
 )
@@ -153,7 +152,7 @@ func (w *bench) run(ctx, parked context.Context) {
 		open, shut := w.whileServed(parked, queues)
 		err := w.serve(ctx, parked, open, kinds, queues, &tasks)
 		if open.Err() == nil {
-			w.log.Warn("failed to register a built-in worker", "queues", types.UnscopeAll(fsm.DefaultNamespace, queues), "err", err)
+			w.log.Warn("failed to register a built-in worker", "queues", fsm.UnscopeAll(fsm.DefaultNamespace, queues), "err", err)
 			syncx.Sleep(parked, parkPause)
 		}
 		shut()
@@ -166,7 +165,7 @@ func (w *bench) served() (kinds map[fsm.Namespace]*Kind, queues []fsm.Queue) {
 	kinds = make(map[fsm.Namespace]*Kind, len(all))
 	for _, n := range slices.Sorted(maps.Keys(all)) {
 		if k := &all[n][w.index]; k.Open == nil || k.Open() {
-			kinds[n], queues = k, append(queues, types.ScopeAll(n, k.Queues)...)
+			kinds[n], queues = k, append(queues, fsm.ScopeAll(n, k.Queues)...)
 		}
 	}
 	return kinds, queues

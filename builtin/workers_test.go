@@ -96,7 +96,7 @@ func (d *desk) look(see func() bool) func() bool {
 	}
 }
 
-var someExec = fsm.ExecID{Hi: 1 << 16, Lo: 2}
+var someExec = fsm.ExecID{Hi: 1, Lo: 2}
 
 func lease(serial uint32, j Job) fsm.Leased {
 	input, err := json.Marshal(j)

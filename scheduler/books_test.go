@@ -121,7 +121,7 @@ func TestTasksUnderALimitAreOfferedSlotsOnceItIsRaised(t *testing.T) {
 }
 
 func TestStampFollowsCommands(t *testing.T) {
-	task := fsm.TaskID{Exec: fsm.ExecID{Hi: 1 << 16}, Serial: 1}
+	task := fsm.TaskID{Exec: fsm.ExecID{Hi: 1}, Serial: 1}
 	tests := []struct {
 		name string
 		body fsm.Body
@@ -473,7 +473,7 @@ func BenchmarkStamp(b *testing.B) {
 	bk.register(1, self, set(1, groups...))
 	cs := make([]*fsm.Command, fsm.MaxCommands)
 	for i := range cs {
-		task := fsm.TaskID{Exec: fsm.ExecID{Hi: uint64(i) << 16}, Serial: 1}
+		task := fsm.TaskID{Exec: fsm.ExecID{Hi: uint64(i)}, Serial: 1}
 		a.Grants = append(a.Grants, fsm.Leased{Task: task, Queue: "q0", Hints: []fsm.Queue{fsm.Queue(fmt.Sprintf("q%d", i%queues))}})
 		cs[i] = &fsm.Command{Body: &fsm.CompleteTask{Task: task}}
 	}

@@ -16,7 +16,7 @@
 //
 // # Namespaces
 //
-// The names of queues, task types, definitions and owners are scoped; see types.Scope. A lease is
+// The names of queues, task types, definitions and owners are scoped; see fsm.Scope. A lease is
 // the exception: it has plain names, and the namespace of its task.
 //
 // # Between nodes

@@ -2,7 +2,6 @@ package scheduler
 
 import (
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // hints remembers for granted tasks which queues can become ready when they end.
@@ -27,12 +26,12 @@ func (h *hints) observe(a *fsm.Applied) {
 	}
 	for _, x := range a.Hints {
 		if old, ok := h.get(x.Task); ok {
-			h.put(x.Task, hint{own: old.own, reach: types.ScopeAll(x.Task.Namespace(), x.Hints)})
+			h.put(x.Task, hint{own: old.own, reach: fsm.ScopeAll(x.Task.Namespace(), x.Hints)})
 		}
 	}
 	for i := range a.Grants {
 		g := &a.Grants[i]
-		h.put(g.Task, hint{own: types.Scope(g.Task.Namespace(), g.Queue), reach: types.ScopeAll(g.Task.Namespace(), g.Hints)})
+		h.put(g.Task, hint{own: fsm.Scope(g.Task.Namespace(), g.Queue), reach: fsm.ScopeAll(g.Task.Namespace(), g.Hints)})
 	}
 }
 

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // host keeps this node's own slots and the leases its workers hold. Its lock may be
@@ -112,7 +111,7 @@ func checkSpec(sp *fsm.SlotSpec) error {
 	}
 	seen := make(map[fsm.Queue]struct{}, len(sp.Queues))
 	for _, q := range sp.Queues {
-		if _, plain := types.Unscope(q); plain == "" || len(plain) > 2*fsm.MaxName+1 {
+		if _, plain := fsm.Unscope(q); plain == "" || len(plain) > 2*fsm.MaxName+1 {
 			return bad("queues", "a name is empty or too long")
 		}
 		if _, dup := seen[q]; dup {
@@ -125,7 +124,7 @@ func checkSpec(sp *fsm.SlotSpec) error {
 
 // namespace returns the namespace of a stream. Only the streams of built-in workers serve several.
 func (st *stream) namespace() fsm.Namespace {
-	n, _ := types.Unscope(st.queues[0])
+	n, _ := fsm.Unscope(st.queues[0])
 	return n
 }
 

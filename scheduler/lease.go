@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/fsm/types"
 	"github.com/pawlhq/pawl/internal/syncx"
 )
 
@@ -298,7 +297,7 @@ type claim struct {
 // that its stream is authorised for.
 func isAbandoned(v fsm.View, l fsm.Leased, claims []claim) (abandoned bool) {
 	for _, c := range claims {
-		n, owner := types.Unscope(c.stream.owner)
+		n, owner := fsm.Unscope(c.stream.owner)
 		if n != l.Task.Namespace() {
 			continue
 		}
@@ -307,7 +306,7 @@ func isAbandoned(v fsm.View, l fsm.Leased, claims []claim) (abandoned bool) {
 		}
 		if owner == "" {
 			abandoned = true
-		} else if t, ok := v.In(l.Task.Namespace()).Task(l.Task); ok && slices.Contains(c.stream.queues, types.Scope(n, t.Queue)) {
+		} else if t, ok := v.In(l.Task.Namespace()).Task(l.Task); ok && slices.Contains(c.stream.queues, fsm.Scope(n, t.Queue)) {
 			abandoned = true
 		}
 	}

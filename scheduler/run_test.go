@@ -169,7 +169,7 @@ func (r *rig) wants(ch <-chan fsm.Leased, lease fsm.Lease, state string) {
 
 func grant(n uint64, lease fsm.Lease) fsm.Leased {
 	return fsm.Leased{Slot: fsm.Slot{Node: self, Boot: 1, N: n}, Lease: lease, Queue: "a", ResponseMillis: 30_000,
-		Task: fsm.TaskID{Exec: fsm.ExecID{Hi: uint64(lease) << 16}, Serial: 1}}
+		Task: fsm.TaskID{Exec: fsm.ExecID{Hi: uint64(lease)}, Serial: 1}}
 }
 
 // inBubble runs f with a rig, which it stops.

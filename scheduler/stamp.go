@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // stamp gives what an entry of cs should carry. It looks at the queues that cs can
@@ -60,7 +59,7 @@ func (b *books) followLocked(c *fsm.Command, max int, offers []fsm.Offer) []fsm.
 			return b.reachLocked(body.Task, false, max, offers)
 		}
 	case *fsm.StartExecution:
-		for _, q := range b.starts.get(types.Scope(c.Stamp.Namespace, body.Name), body.Version) {
+		for _, q := range b.starts.get(fsm.Scope(c.Stamp.Namespace, body.Name), body.Version) {
 			offers = b.hintLocked(b.domainLocked(q, body.Domains), "", max, offers)
 		}
 	}
@@ -71,11 +70,11 @@ func (b *books) followLocked(c *fsm.Command, max int, offers []fsm.Offer) []fsm.
 func (b *books) callLocked(n fsm.Namespace, c *fsm.Call, max int, offers []fsm.Offer) []fsm.Offer {
 	switch {
 	case c.StartsExecution():
-		for _, q := range b.starts.get(types.Scope(n, c.Name), c.Version) {
+		for _, q := range b.starts.get(fsm.Scope(n, c.Name), c.Version) {
 			offers = b.hintLocked(q, "", max, offers)
 		}
 	case c.Kind.HasEffect() && !c.Local:
-		return b.hintLocked(types.Scope(n, c.Queue()), "", max, offers)
+		return b.hintLocked(fsm.Scope(n, c.Queue()), "", max, offers)
 	}
 	return offers
 }
@@ -119,7 +118,7 @@ func (b *books) domainLocked(q fsm.Queue, ds []fsm.Domain) fsm.Queue {
 	if len(ds) == 0 {
 		return q
 	}
-	namespace, plain := types.Unscope(q)
+	namespace, plain := fsm.Unscope(q)
 	list := ""
 	for _, d := range ds {
 		if d.Type == string(plain) {
@@ -135,7 +134,7 @@ func (b *books) domainLocked(q fsm.Queue, ds []fsm.Domain) fsm.Queue {
 		if name == "" || name == "NO_DOMAIN" {
 			return q
 		}
-		in := types.Scope(namespace, fsm.Queue(name)+":"+plain)
+		in := fsm.Scope(namespace, fsm.Queue(name)+":"+plain)
 		if b.queues[in] != nil && b.queues[in].head() != nil {
 			return in
 		}
@@ -145,14 +144,14 @@ func (b *books) domainLocked(q fsm.Queue, ds []fsm.Domain) fsm.Queue {
 
 // kindName is the task type of a queue.
 func kindName(q fsm.Queue) string {
-	n, plain := types.Unscope(string(q))
-	return types.Scope(n, plain[strings.LastIndexByte(plain, ':')+1:])
+	n, plain := fsm.Unscope(string(q))
+	return fsm.Scope(n, plain[strings.LastIndexByte(plain, ':')+1:])
 }
 
 // recordsPolls reports whether State must know that q has workers. State uses that to select a domain, and to report
 // a function version without workers.
 func recordsPolls(q fsm.Queue) bool {
-	_, q = types.Unscope(q)
+	_, q = fsm.Unscope(q)
 	return q.HasFunctionVersion() || strings.IndexByte(string(q), ':') >= 0
 }
 

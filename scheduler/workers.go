@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/fsm/types"
 )
 
 const (
@@ -57,7 +56,7 @@ func (s *Scheduler) Workers() []Worker {
 	var all []Worker
 	for _, w := range s.host.workers(time.Now()) {
 		if !strings.HasPrefix(w.Name, "$") {
-			w.Queues, w.BlockedQueues = types.UnscopeAll(w.Namespace, w.Queues), types.UnscopeAll(w.Namespace, w.BlockedQueues)
+			w.Queues, w.BlockedQueues = fsm.UnscopeAll(w.Namespace, w.Queues), fsm.UnscopeAll(w.Namespace, w.BlockedQueues)
 			slices.Sort(w.Queues)
 			w.Queues = slices.Compact(w.Queues)
 			all = append(all, *w)
@@ -69,7 +68,7 @@ func (s *Scheduler) Workers() []Worker {
 func (h *host) workers(now time.Time) map[string]*Worker {
 	all := map[string]*Worker{}
 	named := func(n fsm.Namespace, name string) *Worker {
-		key := types.Scope(n, name)
+		key := fsm.Scope(n, name)
 		if all[key] == nil {
 			all[key] = &Worker{Namespace: n, Name: name, Polls: true, Silent: math.MaxInt64}
 		}
@@ -78,7 +77,7 @@ func (h *host) workers(now time.Time) map[string]*Worker {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for k, p := range h.pollers {
-		n, _ := types.Unscope(k.queue)
+		n, _ := fsm.Unscope(k.queue)
 		w := named(n, k.worker)
 		w.Queues, w.Rate, w.Silent = append(w.Queues, k.queue), w.Rate+p.handed.rate(now), min(w.Silent, pollerKept, max(0, now.Sub(p.seen)))
 	}

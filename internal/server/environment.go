@@ -21,7 +21,7 @@ const (
 var otherVariables = []string{
 	// The CLI and the SDKs
 	"ADDR", "BUILD", "CA_FILE", "CLIENT_CERT_FILE", "CLIENT_KEY_FILE", "CONTEXT", "CONTEXT_FILE", "DISCOVERY", "KEEPALIVE_TIMEOUT",
-	"OUTPUT", "TIMEOUT", "TOKEN_FILE", "UNCHECKED_MODULES", "WAKE_SECRET",
+	"NAMESPACE", "OUTPUT", "TIMEOUT", "TOKEN_FILE", "UNCHECKED_MODULES", "WAKE_SECRET",
 	// The backup store
 	"S3_ADDRESSING_STYLE", "S3_INSTANCE_ROLE",
 	// The commands that "pawl worker run" starts

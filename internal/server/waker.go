@@ -11,7 +11,6 @@ import (
 	"github.com/pawlhq/pawl/cluster"
 	"github.com/pawlhq/pawl/cluster/peer"
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/fsm/types"
 	"github.com/pawlhq/pawl/internal/syncx"
 	"github.com/pawlhq/pawl/transport"
 )
@@ -52,7 +51,7 @@ func (s wakerService) Statuses(ctx context.Context) (all map[string]transport.Wa
 }
 
 func (s wakerService) callLeader(ctx context.Context, build string) ([]byte, error) {
-	reset := []byte(types.Scope(transport.NamespaceOf(ctx), build))
+	reset := []byte(fsm.Scope(transport.NamespaceOf(ctx), build))
 	ctx, cancel := context.WithTimeout(ctx, workersWithin)
 	defer cancel()
 	switch leader := s.parts.Members.Status().Leader; leader {
@@ -66,7 +65,7 @@ func (s wakerService) callLeader(ctx context.Context, build string) ([]byte, err
 }
 
 func (s wakerService) servePeer(_ context.Context, _ fsm.NodeID, reset []byte) ([]byte, error) {
-	n, build := types.Unscope(string(reset))
+	n, build := fsm.Unscope(string(reset))
 	w := s.namespaces.get(n).waker
 	w.Reset(build)
 	return json.Marshal(w.Statuses())
@@ -113,12 +112,12 @@ func serverlessBuilds(v fsm.View) (builds []waker.Build) {
 
 func (n *Node) buildStreams(namespace fsm.Namespace, build string) (streams []waker.Stream) {
 	inBuild := func(q fsm.Queue) bool {
-		rest, ok := strings.CutPrefix(string(q), types.Scope(namespace, build))
+		rest, ok := strings.CutPrefix(string(q), fsm.Scope(namespace, build))
 		return ok && strings.IndexAny(rest, ":@") == 0
 	}
 	for _, w := range n.sched.Capacity(inBuild) {
 		s := waker.Stream{Worker: w.Name, Free: w.Free}
-		for _, q := range types.UnscopeAll(namespace, w.Queues) {
+		for _, q := range fsm.UnscopeAll(namespace, w.Queues) {
 			s.Queues = append(s.Queues, string(q))
 		}
 		streams = append(streams, s)

@@ -9,9 +9,10 @@ import (
 
 // exemptCommands lists the commands that no client of a healthy cluster can cause, with the reasons.
 var exemptCommands = map[string]string{
-	"AdmitMember": "only a node that joins the cluster causes it",
-	"StartReplay": "its job has no payload, and is deleted within 70 seconds",
-	"AcceptLoss":  "a node proposes it only after all copies of some archived history are lost",
+	"AdmitMember":     "only a node that joins the cluster causes it",
+	"StartReplay":     "its job has no payload, and is deleted within 70 seconds",
+	"CreateNamespace": "at most 64 namespaces exist, and each begins empty",
+	"AcceptLoss":      "a node proposes it only after all copies of some archived history are lost",
 }
 
 func TestPressureCoversEveryCommandThatGrowsState(t *testing.T) {

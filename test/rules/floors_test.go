@@ -22,7 +22,7 @@ var floors = withMachineLayers(map[string][]string{
 	"proto":            nil,
 	"proto/gen":        nil,
 	"internal/keyring": {"internal/charset"},
-	"fsm/access":       nil,
+	"fsm/access":       {"fsm/types"},
 	"fsm/table":        nil,
 	"fsm/expr":         nil,
 	"fsm/types":        nil,

@@ -7,7 +7,6 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
-	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // maxBatch bounds the tasks of one poll; a worker with more room asks again.
@@ -66,7 +65,7 @@ func (a *API) lease(c *call, spec fsm.SlotSpec, wait time.Duration) ([]Task, err
 	if err := a.deps.Gate.Require(c.ctx, access.TaskWork, string(spec.Queues[0])); err != nil {
 		return nil, err
 	}
-	a.polled.note(types.Scope(a.namespaceOf(c), fsm.Queue(strings.ToValidUTF8(string(spec.Queues[0]), "\ufffd"))), spec.Worker, time.Now())
+	a.polled.note(fsm.Scope(a.namespaceOf(c), fsm.Queue(strings.ToValidUTF8(string(spec.Queues[0]), "\ufffd"))), spec.Worker, time.Now())
 	begun := time.Now()
 	leased, err := a.deps.Polls.Poll(c.ctx, spec, wait)
 	if r, ok := errors.AsType[*fsm.Rejection](err); ok && r.NeedsFunctionWorker() || a.isAccessRefusal(err) {

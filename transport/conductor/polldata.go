@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // PollData says when a worker last asked for tasks of a queue.
@@ -159,7 +158,7 @@ func (p *polled) list() []NodePoll {
 	defer p.mu.Unlock()
 	var all []NodePoll
 	for key, at := range p.by {
-		namespace, queue := types.Unscope(string(key.queue))
+		namespace, queue := fsm.Unscope(string(key.queue))
 		domain, name, ok := strings.Cut(queue, ":")
 		if !ok {
 			domain, name = "", queue

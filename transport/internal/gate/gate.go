@@ -11,7 +11,6 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
-	"github.com/pawlhq/pawl/fsm/types"
 	"github.com/pawlhq/pawl/internal/keyring"
 	"github.com/pawlhq/pawl/internal/pipeline"
 	"github.com/pawlhq/pawl/transport/internal/wire"
@@ -211,12 +210,12 @@ func (g *Gate) Park(ctx context.Context, spec fsm.SlotSpec) (fsm.StreamID, <-cha
 		return 0, nil, err
 	}
 	for _, q := range spec.Queues {
-		if _, plain := types.Unscope(q); plain != q { // A REST path can have any byte.
+		if _, plain := fsm.Unscope(q); plain != q { // A REST path can have any byte.
 			return 0, nil, wire.BadField("queues", "must be valid UTF-8")
 		}
 	}
 	n := NamespaceOf(ctx)
-	spec.Queues, spec.Owner = types.ScopeAll(n, spec.Queues), types.Scope(n, spec.Owner)
+	spec.Queues, spec.Owner = fsm.ScopeAll(n, spec.Queues), fsm.Scope(n, spec.Owner)
 	return g.parking.Park(ctx, spec)
 }
 
@@ -231,7 +230,7 @@ func (g *Gate) Resume(stream fsm.StreamID) { g.parking.Resume(stream) }
 
 // SetCondition is Parking.SetCondition for the queues of the call's namespace.
 func (g *Gate) SetCondition(ctx context.Context, stream fsm.StreamID, blocked []fsm.Queue, since time.Time, overdue int) {
-	g.parking.SetCondition(stream, types.ScopeAll(NamespaceOf(ctx), blocked), since, overdue)
+	g.parking.SetCondition(stream, fsm.ScopeAll(NamespaceOf(ctx), blocked), since, overdue)
 }
 
 // Undelivered implements Parking.

@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/fsm/types"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/transport/internal/gate"
 	"github.com/pawlhq/pawl/transport/internal/wire"
@@ -47,7 +46,7 @@ type JournalFeed struct {
 
 // Open returns the feed of a stream whose writer waits on wake. The caller must call stop.
 func (fs *JournalFeeds) Open(ctx context.Context, spec fsm.SlotSpec, wake chan struct{}) (_ *JournalFeed, stop func()) {
-	worker := types.Scope(gate.NamespaceOf(ctx), spec.Worker)
+	worker := fsm.Scope(gate.NamespaceOf(ctx), spec.Worker)
 	f := &JournalFeed{Queues: spec.Queues, wake: wake, sent: make(chan struct{}, 1)}
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
@@ -72,7 +71,7 @@ func (fs *JournalFeeds) push(b *fsm.Batch) {
 	defer fs.mu.Unlock()
 	fs.index = b.Index
 	for _, r := range b.Applied.CallResults {
-		for _, f := range fs.byWorker[types.Scope(r.Function.Namespace(), r.Worker)] {
+		for _, f := range fs.byWorker[fsm.Scope(r.Function.Namespace(), r.Worker)] {
 			if slices.Contains(f.Queues, r.Queue) {
 				f.add(r)
 			}

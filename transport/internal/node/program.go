@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/fsm/types"
 	"github.com/pawlhq/pawl/transport/internal/gate"
 	"github.com/pawlhq/pawl/transport/internal/wire"
 )
@@ -41,7 +40,7 @@ func (n *Node) ProgramStatus(namespace fsm.Namespace, p *fsm.Program) fsm.Progra
 func (n *Node) RecordPolledSteps(ctx context.Context, spec *fsm.SlotSpec) {
 	namespace := gate.NamespaceOf(ctx)
 	for _, q := range spec.Queues {
-		if strings.Contains(string(q), ":") || !n.polledSteps.isDue(types.Scope(namespace, q), time.Now()) {
+		if strings.Contains(string(q), ":") || !n.polledSteps.isDue(fsm.Scope(namespace, q), time.Now()) {
 			continue
 		}
 		p := &fsm.Program{Steps: []string{strings.Clone(string(q))}, Polls: true, Worker: wire.ValidText(strings.Clone(spec.Worker))}
