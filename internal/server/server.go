@@ -237,7 +237,7 @@ func (n *Node) open(ctx context.Context, cfg Config, opts Options, waiting func(
 	if err != nil {
 		return err
 	}
-	n.spans = newSpanExporter(cfg, opts.Version, opts.Log)
+	n.spans = n.newSpanExporter(cfg, opts.Version, opts.Log)
 	n.parts, err = cluster.Open(ctx, n.clusterConfig(cfg, opts), cluster.Deps{
 		Log: opts.Log, Now: opts.Now, Wall: opts.Wall, Exit: opts.Exit, Kill: opts.Kill, Stderr: opts.Stderr, Version: opts.Version,
 		Connected: n.finder.connected, Suggest: n.finder.suggest, Waiting: waiting, Spans: n.spans.Observe,

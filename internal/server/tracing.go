@@ -20,11 +20,12 @@ func (c *Config) TracingEnvironment(lookup func(string) (string, bool)) {
 	c.tracing, c.tracingError = tracing.ReadConfig(lookup)
 }
 
-func newSpanExporter(cfg Config, version string, log *slog.Logger) *tracing.Exporter {
+func (n *Node) newSpanExporter(cfg Config, version string, log *slog.Logger) *tracing.Exporter {
 	if cfg.tracingError != nil {
 		log.Error("tracing is off because of an unsupported setting", "err", cfg.tracingError)
 	}
 	cfg.tracing.Version = version
+	cfg.tracing.NamespaceName = func(number fsm.Namespace) string { return n.parts.Replica.View().In(number).NamespaceInfo().Name }
 	return tracing.NewExporter(cfg.tracing, log)
 }
 

@@ -43,7 +43,7 @@ func sendExamples(t *testing.T, pairs ...string) *failure {
 	config := mustConfig(t, pairs...)
 	c := newClient(config)
 	defer c.http.CloseIdleConnections()
-	return c.send(t.Context(), newEncoder(config.resource, "c1").encode(exampleSpans()))
+	return c.send(t.Context(), newEncoder(config, "c1").encode(exampleSpans()))
 }
 
 func TestReceiverDecodesEveryField(t *testing.T) {
@@ -88,7 +88,7 @@ func TestReusedMessageKeepsNothingOfItsEarlierSpan(t *testing.T) {
 func TestInvalidUTF8IsReplacedInEveryField(t *testing.T) {
 	const bad = "\xff"
 	span := fsm.Span{Kind: fsm.TaskSpan, Serial: 1, Definition: bad, Type: bad, Ref: bad, Worker: bad, Queue: bad, State: bad}
-	body := newEncoder(map[string]string{bad: bad}, bad).encode([]fsm.Span{span})
+	body := newEncoder(Config{resource: map[string]string{bad: bad}}, bad).encode([]fsm.Span{span})
 	if got := strings.Count(string(body), "\uFFFD"); got != 9 {
 		t.Errorf("got %d replacement characters, want 9", got)
 	}
@@ -220,11 +220,24 @@ func FuzzReceiverResponse(f *testing.F) {
 func BenchmarkEncodeSpan(b *testing.B) {
 	x := exampleSpans()[0]
 	x.Ref, x.Worker, x.State, x.Links = "charge", "worker-1", "", nil
-	spans, e := make([]fsm.Span, MaxBatch), newEncoder(nil, "c1")
+	spans, e := make([]fsm.Span, MaxBatch), newEncoder(Config{}, "c1")
 	for i := range spans {
 		spans[i] = x
 	}
 	for i := 0; i < b.N; i += MaxBatch {
 		e.encode(spans)
+	}
+}
+
+func TestOnlySpansOutsideTheDefaultNamespaceNameTheirNamespace(t *testing.T) {
+	const billing fsm.Namespace = 1024
+	other := someExec
+	other.Hi |= uint64(billing)
+	e := newEncoder(Config{NamespaceName: func(n fsm.Namespace) string { return map[fsm.Namespace]string{billing: "billing"}[n] }}, "c1")
+	if body := string(e.encode([]fsm.Span{{Exec: other}})); !strings.Contains(body, "pawl.namespace") || !strings.Contains(body, "billing") {
+		t.Errorf("a span of billing lacks its namespace: %q", body)
+	}
+	if body := string(e.encode([]fsm.Span{{Exec: someExec}})); strings.Contains(body, "pawl.namespace") {
+		t.Errorf("a span of the default namespace has the attribute: %q", body)
 	}
 }

@@ -31,6 +31,8 @@ type Config struct {
 	Sampling fsm.TracingSettings
 	// Version is the version of Pawl, for the User-Agent header.
 	Version string
+	// NamespaceName returns the name of a namespace other than the default one, even if it has been deleted.
+	NamespaceName func(fsm.Namespace) string
 
 	url      *url.URL // of the HTTP endpoint for traces, or of the gRPC server
 	grpc     bool

@@ -25,16 +25,19 @@ const flagSampled = 1
 var scopes = sync.Pool{New: func() any { return &trace.ScopeSpans{Scope: &common.InstrumentationScope{Name: "pawl"}} }}
 
 // encoder converts spans to OTLP requests. It is safe for concurrent use.
-type encoder struct{ resource *resource.Resource }
+type encoder struct {
+	resource      *resource.Resource
+	namespaceName func(fsm.Namespace) string
+}
 
-func newEncoder(configured map[string]string, cluster string) *encoder {
+func newEncoder(config Config, cluster string) *encoder {
 	values := map[string]string{"pawl.cluster.id": cluster}
-	maps.Copy(values, configured)
+	maps.Copy(values, config.resource)
 	var a attributes
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		a.addText(validText(key), values[key])
 	}
-	return &encoder{&resource.Resource{Attributes: a}}
+	return &encoder{&resource.Resource{Attributes: a}, config.NamespaceName}
 }
 
 // encode returns a serialised ExportTraceServiceRequest, which depends only on the spans and the resource.
@@ -43,7 +46,11 @@ func (e *encoder) encode(spans []fsm.Span) []byte {
 	defer scopes.Put(scope)
 	scope.Spans = scope.Spans[:0]
 	for i := range spans {
-		setSpan(extend(&scope.Spans), &spans[i])
+		span := extend(&scope.Spans)
+		setSpan(span, &spans[i])
+		if n := spans[i].Exec.Namespace(); n != fsm.DefaultNamespace {
+			(*attributes)(&span.Attributes).addText("pawl.namespace", e.namespaceName(n))
+		}
 	}
 	body, err := proto.Marshal(&collector.ExportTraceServiceRequest{
 		ResourceSpans: []*trace.ResourceSpans{{Resource: e.resource, ScopeSpans: []*trace.ScopeSpans{scope}}},

@@ -90,7 +90,7 @@ func (x *Exporter) Lead(ctx context.Context, cluster string, p Proposer) {
 	defer x.queue.lead(false)
 	defer x.disconnect()
 	defer x.setProblem(nil)
-	encoder := newEncoder(x.config.resource, cluster)
+	encoder := newEncoder(x.config, cluster)
 	buffer := make([]fsm.Span, 0, MaxUnmarked)
 	ticker := time.NewTicker(sendEvery)
 	defer ticker.Stop()
