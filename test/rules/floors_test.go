@@ -154,7 +154,7 @@ var floors = withMachineLayers(map[string][]string{
 	"internal/editdistance": nil,
 
 	"internal/server": {"internal/editdistance", "internal/connlimit", "internal/pipeline", "internal/tracing", "cluster/journal", "internal/keyring", "fsm/access", "cluster/archive", "cluster/clock", "internal/charset", "meter", "fsm", "fsm/def", "backup", "backup/store", "cluster", "cluster/disk", "cluster/guard", "cluster/wal", "cluster/stable", "cluster/snap", "cluster/peer", "cluster/gossip", "scheduler", "builtin", "builtin/waker", "builtin/web", "builtin/broker", "transport", "transport/conductor", "transport/document"},
-	"cmd/pawl/doctor": {"internal/keyring", "fsm/access", "backup", "internal/server", "cluster/disk", "cluster/guard", "fsm/def", "meter", "proto/gen"},
+	"cmd/pawl/doctor": {"internal/keyring", "fsm", "fsm/access", "backup", "internal/server", "cluster/disk", "cluster/guard", "fsm/def", "meter", "proto/gen", "sdk"},
 
 	"cmd/pawl/internal/cli":      {"fsm", "fsm/def", "internal/charset", "internal/editdistance", "internal/keyring", "proto/gen", "sdk", "transport/document"},
 	"cmd/pawl/internal/security": {"cmd/pawl/internal/cli", "fsm", "fsm/access", "internal/keyring", "proto/gen", "sdk", "transport/oidc"},
@@ -168,7 +168,7 @@ var floors = withMachineLayers(map[string][]string{
 })
 
 // testOnly lists what test files may import besides.
-var testOnly = []string{"internal/testlog", "builtin/servertest", "internal/corpus", "internal/pipeline", "internal/testcluster", "internal/tracing", "internal/server", "internal/keyring", "fsm/access", "test/upgrade", "jepsen/model", "jepsen/nemesis", "jepsen/seed", "fsm", "fsm/query", "fsm/types", "fsm/search", "fsm/def", "fsm/expr", "cluster/disk", "cluster/guard", "scheduler", "builtin", "builtin/web", "sdk/sdktest", "sdk", "proto/gen", "transport", "internal/ports", "meter"}
+var testOnly = []string{"backup", "internal/testlog", "builtin/servertest", "internal/corpus", "internal/pipeline", "internal/testcluster", "internal/tracing", "internal/server", "internal/keyring", "fsm/access", "test/upgrade", "jepsen/model", "jepsen/nemesis", "jepsen/seed", "fsm", "fsm/query", "fsm/types", "fsm/search", "fsm/def", "fsm/expr", "cluster/disk", "cluster/guard", "scheduler", "builtin", "builtin/web", "sdk/sdktest", "sdk", "proto/gen", "transport", "internal/ports", "meter"}
 
 // sourceFiles walks the Go files of the module that people write.
 func sourceFiles(t *testing.T, visit func(path string, file *ast.File, set *token.FileSet)) {

@@ -116,7 +116,7 @@ func dropExpiredSegments(s *state.State) {
 func GroupExpiry(s *state.State) func(types.Group) types.Group {
 	x := CurrentExpiry(s)
 	earliest, latest := types.Micros(1<<63-1), types.Micros(0)
-	for k, until := range x {
+	for k, until := range x { // order does not matter
 		n, _ := types.Unscope(k.Definition)
 		if _, exists := s.NamespaceRow(n); exists { // The cutoff of a deleted namespace no longer advances.
 			earliest = min(earliest, until)

@@ -151,8 +151,8 @@ func (s *State) Enter(n types.Namespace) bool {
 	return x != nil
 }
 
-// EnterEach enters every namespace that may be changed and yields it, and then returns to the current one. The first one changes with each
-// entry, so that none is always last when the work budget runs out.
+// EnterEach enters and yields every namespace that may be changed, and then returns to the current one. The first one
+// changes with each entry, so that none is always last when the work budget runs out.
 func (s *State) EnterEach(yield func(types.Namespace) bool) {
 	current, n := s.NamespaceData, len(s.namespaces)
 	for i := range n {

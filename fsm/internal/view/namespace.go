@@ -73,7 +73,7 @@ func inAllNamespaces[T any](v View, each func(s *state.State, yield func(T) bool
 // CheckNamespaceChange returns the rejection that a command which manages a namespace would get.
 //
 //go:noinline
-func (v View) CheckNamespaceChange(b command.Body) *command.Rejection {
-	_, rej := apply.DoCommand(StateOf(v).ForkState(), b)
+func (x *Shelf) CheckNamespaceChange(b command.Body) *command.Rejection {
+	_, rej := apply.DoCommand(StateOf(x.view), b)
 	return rej
 }

@@ -111,7 +111,7 @@ func (x *namespaces) change(ctx context.Context, body fsm.Body, dryRun bool, req
 	if err != nil {
 		return nil, err
 	}
-	if rej := v.CheckNamespaceChange(body); rej != nil {
+	if rej := v.Shelf().CheckNamespaceChange(body); rej != nil {
 		return nil, wire.ReadError(rej)
 	}
 	return &apiv1.NamespaceChangeResponse{}, nil
