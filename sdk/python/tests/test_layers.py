@@ -25,7 +25,8 @@ LAYERS = [
     "_targets _waiting_calls",
     "_durable _endpoints _repeats",
     "_calls _worker",
-    "_callbacks _entities _explore _in_function _inline _mocks _parallel _recording _requests _step_environment _untracked",
+    "_callbacks _entities _explore _in_function _inline _mocks _parallel _recording _requests"
+    " _step_environment _untracked",
     "_agents _serverless",
     "aio langchain openai_agents pydantic_ai sql testing",
     "__init__ _pytest_plugin",

@@ -24,7 +24,7 @@ def reply_call(wait: Record, text: str, rejects: bool = False) -> Call:
 def call_error(record: Record) -> CallError:
     error = _error_of(record)
     error._entry = record.entry
-    call = record.future and record.future.call
+    call = record.future.call if record.future else None
     error._decided = record.outcome != TIMED_OUT and call is not None and not call.raise_errors
     error.remaining_effects = remaining_effects(record.output)
     return error
