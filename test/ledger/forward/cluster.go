@@ -2,6 +2,7 @@ package forward
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -31,16 +32,24 @@ const (
 type cluster struct {
 	sandbox.Sandbox
 
-	t      *testing.T
-	nodes  int
-	client *pawl.Client
+	t     *testing.T
+	nodes int
+	// clients has a client for each of namespaceNames.
+	clients map[string]*pawl.Client
 }
 
 func startCluster(t *testing.T, binary string, nodes int) *cluster {
-	c := &cluster{t: t, nodes: nodes}
-	c.Sandbox, c.client = sandbox.Start(t, binary, nodes)
-	_, err := c.client.Retention().SetMemory(t.Context(), &apiv1.SetMemoryRequest{Seconds: 1})
+	c := &cluster{t: t, nodes: nodes, clients: map[string]*pawl.Client{}}
+	var admin *pawl.Client
+	c.Sandbox, admin = sandbox.Start(t, binary, nodes)
+	_, err := admin.Retention().SetMemory(t.Context(), &apiv1.SetMemoryRequest{Seconds: 1})
 	must(t, err)
+	c.clients[namespaceNames[0]] = admin
+	for _, name := range namespaceNames[1:] {
+		_, err = admin.Namespaces().Create(t.Context(), &apiv1.CreateNamespaceRequest{Name: name})
+		must(t, err)
+		c.clients[name] = c.Dial(t, pawl.WithNamespace(name))
+	}
 	return c
 }
 
@@ -75,8 +84,15 @@ func (c *cluster) control(ctx context.Context, path string) {
 
 // resumeLeased resumes the paused executions that have a leased task. A lease does not expire during a pause, so that
 // of a dead worker would block all further skips.
-func (c *cluster) resumeLeased(ctx context.Context) error {
-	api := c.client.Executions()
+func (c *cluster) resumeLeased(ctx context.Context) (err error) {
+	for _, client := range c.clients {
+		err = errors.Join(err, resumeLeasedOf(ctx, client))
+	}
+	return err
+}
+
+func resumeLeasedOf(ctx context.Context, client *pawl.Client) error {
+	api := client.Executions()
 	paused, err := api.List(ctx, &apiv1.ListExecutionsRequest{Status: apiv1.Execution_PAUSED, Limit: pageSize})
 	for _, x := range paused.GetExecutions() {
 		got, err := api.Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: x.Id, Tasks: true})
@@ -94,18 +110,20 @@ func isLeased(t *apiv1.Task) bool { return t.Lease != 0 }
 
 // logLeases logs the executions that have a leased task, because those block a skip.
 func (c *cluster) logLeases(ctx context.Context) {
-	for _, x := range c.list(ctx) {
-		got, err := c.client.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: x.Id, Tasks: true})
-		if must(c.t, err); slices.ContainsFunc(got.Tasks, isLeased) {
-			c.t.Logf("a task is leased: %v", got)
+	for _, client := range c.clients {
+		for _, x := range c.list(ctx, client) {
+			got, err := client.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: x.Id, Tasks: true})
+			if must(c.t, err); slices.ContainsFunc(got.Tasks, isLeased) {
+				c.t.Logf("a task is leased: %v", got)
+			}
 		}
 	}
 }
 
-// list returns all executions, newest first and without their payloads.
-func (c *cluster) list(ctx context.Context) (all []*apiv1.Execution) {
+// list returns all executions of a client's namespace, newest first and without their payloads.
+func (c *cluster) list(ctx context.Context, client *pawl.Client) (all []*apiv1.Execution) {
 	for q := (&apiv1.ListExecutionsRequest{Limit: pageSize}); ; {
-		page, err := c.client.Executions().List(ctx, q)
+		page, err := client.Executions().List(ctx, q)
 		must(c.t, err)
 		if all, q.Cursor = append(all, page.Executions...), page.Next; q.Cursor == "" {
 			return all
@@ -114,10 +132,10 @@ func (c *cluster) list(ctx context.Context) (all []*apiv1.Execution) {
 }
 
 // awaitArchive waits until an execution is in the archive.
-func (c *cluster) awaitArchive(ctx context.Context, id string) {
+func (c *cluster) awaitArchive(ctx context.Context, client *pawl.Client, id string) {
 	q := &apiv1.ExportExecutionsRequest{}
 	testwait.Until(c.t, "the archiving of "+id, func() bool {
-		stream, err := c.client.Executions().Export(ctx, q)
+		stream, err := client.Executions().Export(ctx, q)
 		must(c.t, err)
 		defer stream.Close()
 		var exported strings.Builder

@@ -2,14 +2,6 @@ package forward
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
-	"net/http"
-	"net/http/httptest"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"sync"
@@ -17,9 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pawlhq/pawl/internal/testlog"
-	"github.com/pawlhq/pawl/internal/testwait"
-	"github.com/pawlhq/pawl/jepsen/fleet"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
@@ -49,17 +38,13 @@ const (
 // group runs scenarios in lockstep on one cluster, because they share its clock.
 type group struct {
 	*cluster
-	command []string
-	codeDir string
-	bank    *httptest.Server
-	worker  *exec.Cmd
-	runs    []*run
-	// owners maps the id of each listed execution to its run, or to nil for a probe.
-	owners map[string]*run
+	command    []string
+	namespaces []*namespace
+	runs       []*run // of all namespaces
+	// claims maps each execution id and idempotency key to the namespace in which it was first seen.
+	claims sync.Map
 	// hold is set while the bank delays its responses. It sends them when the channel is closed.
 	hold atomic.Pointer[chan struct{}]
-	// probed is the id of the last probe that has reached the bank.
-	probed atomic.Value
 }
 
 func runGroup(t *testing.T, config Config, index int, seeds []uint64) []*run {
@@ -69,18 +54,22 @@ func runGroup(t *testing.T, config Config, index int, seeds []uint64) []*run {
 	if index%replicatedRatio == 0 {
 		nodes = 3
 	}
-	g := &group{cluster: startCluster(t, config.Server, nodes), command: config.Interpreter, codeDir: t.TempDir(), owners: map[string]*run{}}
-	for i, seed := range seeds {
-		g.runs = append(g.runs, newRun(g, strconv.Itoa(i), generate(seed)))
+	g := &group{cluster: startCluster(t, config.Server, nodes), command: config.Interpreter}
+	for _, name := range namespaceNames {
+		g.namespaces = append(g.namespaces, newNamespace(ctx, g, name))
 	}
-	g.bank = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) { g.serve(ctx, w, req) }))
-	t.Cleanup(g.bank.Close)
-	t.Cleanup(g.killWorker)
-	must(t, g.deploy(probeOrder, deployment{}))
+	// A single seed runs in every namespace, so that it repeats a failure in any of them.
+	for i := range max(len(seeds), len(g.namespaces)) {
+		n := g.namespaces[i%len(g.namespaces)]
+		r := newRun(n, strconv.Itoa(len(n.runs)), generate(seeds[i%len(seeds)]))
+		g.runs, n.runs = append(g.runs, r), append(n.runs, r)
+	}
 	g.injectFaults(ctx, index%2 == 0)
 	g.recover(ctx)
-	g.killWorker()
-	g.bank.Close()
+	g.killWorkers()
+	for _, n := range g.namespaces {
+		n.bank.Close()
+	}
 	g.observe(ctx)
 	g.each(func(r *run) { r.finish(ctx) })
 	return g.runs
@@ -88,7 +77,7 @@ func runGroup(t *testing.T, config Config, index int, seeds []uint64) []*run {
 
 // injectFaults runs the ticks. Either the first or the second worker replays after every result.
 func (g *group) injectFaults(ctx context.Context, eager bool) {
-	g.startWorker(eager)
+	g.startWorkers(eager)
 	g.probe(ctx)
 	for tick := range ticks {
 		act := func() { g.each(func(r *run) { r.tick(ctx, tick) }) }
@@ -97,9 +86,9 @@ func (g *group) injectFaults(ctx context.Context, eager bool) {
 			g.crashDuring(ctx, act, "failover", func() { g.control(ctx, "/failover") })
 			g.forceSkip(ctx, leaseTime) // The old leader may have leased tasks that no worker has received.
 		case tick == killTick:
-			g.crashDuring(ctx, act, "worker kill", g.killWorker)
+			g.crashDuring(ctx, act, "worker kill", g.killWorkers)
 			g.forceSkip(ctx, outageTime)
-			g.startWorker(!eager)
+			g.startWorkers(!eager)
 		default:
 			act()
 		}
@@ -131,9 +120,11 @@ func (g *group) recover(ctx context.Context) {
 	g.observe(ctx)
 	g.each(func(r *run) { r.checkAutomaticRecovery(ctx) })
 	g.followAdvice(ctx, time.Minute)
-	marker := g.probe(ctx)
+	markers := g.probe(ctx)
 	g.skip(ctx, time.Minute)
-	g.awaitArchive(ctx, marker)
+	for n, id := range markers {
+		g.awaitArchive(ctx, n.client, id)
+	}
 	if slices.ContainsFunc(g.runs, func(r *run) bool { return r.kind == "day" }) {
 		g.skip(ctx, dayTime)
 		g.each(func(r *run) { r.endDayOutage(ctx) })
@@ -180,15 +171,8 @@ func (g *group) each(f func(*run)) {
 // observe reads the executions that are new, or that have ended or reopened.
 func (g *group) observe(ctx context.Context) {
 	listed := map[*run][]*apiv1.Execution{}
-	for _, x := range slices.Backward(g.list(ctx)) {
-		if _, known := g.owners[x.Id]; !known {
-			got, err := g.client.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: x.Id})
-			must(g.t, err)
-			var in input
-			must(g.t, json.Unmarshal([]byte(got.Execution.Input), &in))
-			g.owners[x.Id] = g.runOf(in.Order)
-		}
-		listed[g.owners[x.Id]] = append(listed[g.owners[x.Id]], x)
+	for _, n := range g.namespaces {
+		n.listByRun(ctx, listed)
 	}
 	g.each(func(r *run) {
 		for _, x := range listed[r] {
@@ -199,67 +183,23 @@ func (g *group) observe(ctx context.Context) {
 	})
 }
 
-// runOf returns nil for the order of a probe.
-func (g *group) runOf(order string) *run {
-	if i, err := strconv.Atoi(order); err == nil {
-		return g.runs[i]
+// probe starts an execution in each namespace, and waits until their steps have reached the banks.
+func (g *group) probe(ctx context.Context) map[*namespace]string {
+	ids := map[*namespace]string{}
+	for _, n := range g.namespaces {
+		ids[n] = n.probe(ctx)
 	}
-	return nil
+	return ids
 }
 
-func (g *group) serve(ctx context.Context, w http.ResponseWriter, req *http.Request) {
-	var q request
-	if json.NewDecoder(req.Body).Decode(&q) != nil { // The worker was killed while it sent the request.
-		w.WriteHeader(http.StatusBadRequest)
-		return
+func (g *group) startWorkers(eager bool) {
+	for _, n := range g.namespaces {
+		n.startWorker(eager)
 	}
-	var reply response
-	hold := g.hold.Load()
-	if r := g.runOf(q.Order); r != nil {
-		reply = r.serve(ctx, q, hold != nil)
-	} else {
-		g.probed.Store(q.Execution)
-	}
-	if hold != nil {
-		<-*hold
-	}
-	fmt.Fprint(w, encode(reply))
 }
 
-// probe starts an execution, and waits until its step has reached the bank.
-func (g *group) probe(ctx context.Context) (id string) {
-	in := encode(input{probeOrder, &node{Op: "pay", ID: "p", Name: "pay"}, map[string]int{}, 0})
-	testwait.NoError(g.t, "the registration of the functions", func() error {
-		started, err := g.client.Executions().Start(ctx, &apiv1.StartExecutionRequest{Name: "plain", Input: in})
-		id = started.GetExecutionId()
-		return err
-	})
-	testwait.Until(g.t, "the step of "+id, func() bool { return g.probed.Load() == id })
-	return id
-}
-
-func (g *group) startWorker(eager bool) {
-	cmd, log := exec.Command(g.command[0], g.command[1:]...), testlog.File(g.t, "worker")
-	cmd.Env = append(new(fleet.Fleet).Environment(), "PAWL_ADDR="+g.Addr, "LEDGER_BANK="+g.bank.Listener.Addr().String(),
-		"LEDGER_CODE="+g.codeDir, fmt.Sprint("LEDGER_EAGER=", eager))
-	cmd.Stdout, cmd.Stderr = log, log
-	must(g.t, cmd.Start())
-	g.worker = cmd
-}
-
-func (g *group) killWorker() {
-	if g.worker == nil {
-		return
+func (g *group) killWorkers() {
+	for _, n := range g.namespaces {
+		n.killWorker()
 	}
-	_ = g.worker.Process.Kill() // An error means that the worker has exited, which is reported below.
-	if err := g.worker.Wait(); g.worker.ProcessState.Exited() {
-		g.t.Errorf("the worker has exited: %v", err)
-	}
-	g.worker = nil
-}
-
-// deploy atomically replaces the file that describes the code of an order.
-func (g *group) deploy(order string, d deployment) error {
-	path := filepath.Join(g.codeDir, order)
-	return errors.Join(os.WriteFile(path+".new", []byte(encode(d)), 0o600), os.Rename(path+".new", path))
 }

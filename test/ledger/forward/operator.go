@@ -165,7 +165,7 @@ func (r *run) conductor(ctx context.Context, bulk bool, action, id string) error
 	} else if action == "terminate" {
 		method, path = http.MethodDelete, id
 	}
-	switch status, reply, err := send(ctx, method, r.group.Conductor+"/workflow/"+path, body); {
+	switch status, reply, err := send(ctx, method, r.namespace.restURL()+"/workflow/"+path, body); {
 	case err != nil || status > http.StatusInternalServerError:
 		return errNoAnswer
 	case status == http.StatusConflict || bulk && strings.Contains(reply, `"`+id+`":`):

@@ -216,7 +216,7 @@ func (r *run) resolve(ctx context.Context, c resolution, result object) (applied
 		q.Call = c.taskID
 	}
 	if a, ok := parkedActions[c.action]; ok && c.task.Parked && !racing && !r.recovered && r.oneIn(2) {
-		resp, err := r.group.client.Tasks().ResolveParked(ctx, &apiv1.ResolveParkedRequest{Action: a, ExecutionId: c.x.Id, Ref: c.task.Ref, Result: q.Result})
+		resp, err := r.namespace.client.Tasks().ResolveParked(ctx, &apiv1.ResolveParkedRequest{Action: a, ExecutionId: c.x.Id, Ref: c.task.Ref, Result: q.Result})
 		applied = (err != nil || resp.Count > 0) && r.accepted("parked "+strings.ToLower(a.String()), target, err)
 	} else {
 		_, err := r.api.Resolve(ctx, q)

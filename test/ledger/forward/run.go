@@ -24,9 +24,9 @@ var till = pawl.NewEntity[struct {
 
 // run drives one scenario.
 type run struct {
-	group *group
-	api   apiv1client.ExecutionServiceClient
-	order string
+	namespace *namespace
+	api       apiv1client.ExecutionServiceClient
+	order     string
 
 	// mu is held during each command, so the ledger cannot change between the operator's lookup and the command.
 	mu sync.Mutex
@@ -50,8 +50,8 @@ type run struct {
 	err         error
 }
 
-func newRun(g *group, order string, s scenario) *run {
-	return &run{group: g, api: g.client.Executions(), order: order, evidence: evidence{scenario: s, commands: map[command]int{}},
+func newRun(n *namespace, order string, s scenario) *run {
+	return &run{namespace: n, api: n.client.Executions(), order: order, evidence: evidence{scenario: s, commands: map[command]int{}},
 		random: rand.New(rand.NewPCG(s.seed, 'o')), attended: s.operator != absent, followed: map[string]int{}, covered: map[string]bool{}}
 }
 
@@ -59,9 +59,9 @@ func newRun(g *group, order string, s scenario) *run {
 func (r *run) tick(ctx context.Context, tick int) {
 	r.logf("tick %d", tick)
 	if tick == r.deployTick {
-		r.fail(r.group.deploy(r.order, r.faulty))
+		r.fail(r.namespace.deploy(r.order, r.faulty))
 	} else if tick == 0 {
-		r.fail(r.group.deploy(r.order, deployment{}))
+		r.fail(r.namespace.deploy(r.order, deployment{}))
 	}
 	if tick < r.startTick {
 		return
@@ -116,7 +116,7 @@ func (r *run) serve(ctx context.Context, q request, held bool) response {
 func (r *run) endFaults(ctx context.Context) {
 	r.logf("the faults end")
 	r.recovered = r.kind != "day"
-	r.fail(r.group.deploy(r.order, deployment{}))
+	r.fail(r.namespace.deploy(r.order, deployment{}))
 	for range r.root.find(is("wait")) {
 		r.sendTicket(ctx)
 	}
@@ -181,7 +181,7 @@ func (r *run) finish(ctx context.Context) {
 		}
 		r.covered[x.Status.String()] = true
 	}
-	state, err := till.State(ctx, r.group.client, r.order)
+	state, err := till.State(ctx, r.namespace.client, r.order)
 	r.fail(err)
 	r.tillCount, r.covered["method"] = state.Count, state.Count > 0
 	r.fail(r.check())
@@ -224,8 +224,8 @@ func (r *run) logf(format string, args ...any) {
 }
 
 func (r *run) report() string {
-	lines := append([]string{fmt.Sprintf("seed %d: %v\n%s, %s operator, deployment %+v at tick %d",
-		r.seed, r.err, r.kind, r.operator, r.faulty, r.deployTick), r.root.format(0)}, r.history...)
+	lines := append([]string{fmt.Sprintf("seed %d in the namespace %s: %v\n%s, %s operator, deployment %+v at tick %d",
+		r.seed, r.namespace.name, r.err, r.kind, r.operator, r.faulty, r.deployTick), r.root.format(0)}, r.history...)
 	for _, x := range r.executions {
 		lines = append(lines, fmt.Sprintf("%s %s(%s) %s %q %s %v", x.Id, x.Definition, x.block.ID, x.Status, x.Reason, x.Output, x.UncertainCalls))
 		for _, t := range x.tasks {

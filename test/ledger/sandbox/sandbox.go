@@ -37,8 +37,17 @@ func Start(t *testing.T, binary string, nodes int) (s Sandbox, client *pawl.Clie
 	must(cmd.Start())
 	t.Cleanup(func() { stdin.Close(); must(cmd.Wait()) })
 	must(json.NewDecoder(stdout).Decode(&s))
-	client, err = pawl.Dial(t.Context(), pawl.WithAddresses(strings.Split(s.Addr, ",")...), pawl.WithLogger(slog.New(slog.DiscardHandler)))
-	must(err)
+	return s, s.Dial(t)
+}
+
+// Dial returns a client without logs, which is closed when the test ends.
+func (s Sandbox) Dial(t *testing.T, options ...pawl.Option) *pawl.Client {
+	t.Helper()
+	own := []pawl.Option{pawl.WithAddresses(strings.Split(s.Addr, ",")...), pawl.WithLogger(slog.New(slog.DiscardHandler))}
+	client, err := pawl.Dial(t.Context(), append(own, options...)...)
+	if err != nil {
+		t.Fatal(err)
+	}
 	t.Cleanup(client.Close)
-	return s, client
+	return client
 }
