@@ -36,7 +36,7 @@ export default defineConfig({
   },
   server: {
     proxy: {
-      '^/(pawl\\.api|auth/|dev/|docs|recordings/|streams/)': `http://${process.env.PAWL_ADDR?.split(',')[0] ?? '127.0.0.1:8080'}`,
+      '^(/ns/[^/]+)?/(pawl\\.api|auth/|dev/|docs|recordings/|streams/)': `http://${process.env.PAWL_ADDR?.split(',')[0] ?? '127.0.0.1:8080'}`,
     },
   },
 })

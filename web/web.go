@@ -44,6 +44,7 @@ func Mount(handle func(pattern string, h http.Handler)) {
 		"assets/console.js": "text/javascript", "assets/console.css": "text/css",
 		"assets/codemirror.js": "text/javascript", "assets/access.js": "text/javascript", "assets/policies.js": "text/javascript",
 		"assets/pages.js": "text/javascript", "assets/yaml.js": "text/javascript", "assets/registry.js": "text/javascript",
+		"assets/namespaces.js": "text/javascript", "assets/list.js": "text/javascript",
 		"assets/licenses.txt": "text/plain", "icon.svg": "image/svg+xml",
 	} {
 		handle("GET /"+name, file(name, mediaType))

@@ -1,7 +1,16 @@
 // All that a page shows is said by its address, so that it can be sent to somebody else.
+import { options } from 'preact'
+import { prefix, withPrefix } from './namespace/selection'
 import { Store, useStore } from './store'
 
-export const address = new Store(new URL(location.href))
+function currentAddress(): URL {
+  const url = new URL(location.href)
+  url.pathname = url.pathname.slice(prefix.length)
+  return url
+}
+
+/** The page's URL without the namespace prefix. Pages write paths without it, and go and rendered links add it. */
+export const address = new Store(currentAddress())
 
 export type Params = Record<string, string | number | undefined>
 
@@ -12,7 +21,7 @@ export function href(path: (string | undefined)[], params: Params = {}): string 
 
 /** The current address with some parameters changed. */
 export function here(params: Params): string {
-  return withParams(location.pathname, { ...Object.fromEntries(address.value.searchParams), ...params })
+  return withParams(address.value.pathname, { ...Object.fromEntries(address.value.searchParams), ...params })
 }
 
 function withParams(path: string, params: Params): string {
@@ -25,15 +34,24 @@ export function useParams(): Partial<Record<string, string>> {
 }
 
 export function go(to: string, replace = false): void {
+  to = withPrefix(to)
+  if (to.startsWith('/ns/') && !to.startsWith(`${prefix || '/'}/`)) return location[replace ? 'replace' : 'assign'](to)
   const before = location.pathname
   history[replace ? 'replaceState' : 'pushState'](null, '', to)
-  address.set(new URL(location.href))
+  address.set(currentAddress())
   if (location.pathname !== before) scrollTo(0, 0)
 }
 
 /** Lets links within the console, and the browser's back and forward, work without loading it again. */
 export function followLinks(): void {
-  addEventListener('popstate', () => address.set(new URL(location.href)))
+  // Every rendered link gets the prefix, so that it also keeps the namespace when it is copied or opened in a new tab.
+  const previous = options.vnode
+  options.vnode = (vnode) => {
+    const props = vnode.props as { href?: string }
+    if (vnode.type === 'a' && props.href) props.href = withPrefix(props.href)
+    previous?.(vnode)
+  }
+  addEventListener('popstate', () => address.set(currentAddress()))
   addEventListener('click', (event) => {
     const link = (event.target as Element).closest('a')
     const to = link?.getAttribute('href')

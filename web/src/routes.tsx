@@ -4,7 +4,6 @@ import { AccessLoader } from './access/loader'
 import { href } from './address'
 import { denial, type Operation } from './api/access'
 import { session } from './api/session'
-import { DefinitionsPage } from './definition/list'
 import { ExecutionPage } from './execution/page'
 import { ClusterPage } from './pages/cluster'
 import { HomePage } from './pages/home'
@@ -55,7 +54,7 @@ export function pageAt(path: string[]): ComponentChildren {
     case 'entities':
       return <PageScript>{(s) => <s.EntitiesPage name={name} />}</PageScript>
     case 'definitions':
-      return name ? <PageScript>{(s) => <s.DefinitionPage name={name} />}</PageScript> : <DefinitionsPage />
+      return <PageScript>{(s) => (name ? <s.DefinitionPage name={name} /> : <s.DefinitionsPage />)}</PageScript>
     case 'task-types':
       return <PolicyScript>{(s) => (name ? <s.TaskTypePage name={name} /> : <s.TaskTypesPage />)}</PolicyScript>
     case 'policies':

@@ -15,5 +15,6 @@ function lazyScript<T>(load: () => Promise<T>) {
 }
 
 export const AccessScript = lazyScript(() => import('./access/access'))
+export const NamespaceScript = lazyScript(() => import('./namespace/namespaces'))
 export const PageScript = lazyScript(() => import('./pages/pages'))
 export const PolicyScript = lazyScript(() => import('./policy/policies'))

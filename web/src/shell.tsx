@@ -2,9 +2,12 @@
 import { useEffect, useErrorBoundary, useLayoutEffect, useState } from 'preact/hooks'
 import { address, go } from './address'
 import { readOnly } from './api/access'
+import { useCall } from './api/live'
 import { session } from './api/session'
 import { showKeys } from './keys'
+import { namespace } from './namespace/selection'
 import { fromConductor, menu, pageAt, visibleMenu } from './routes'
+import { NamespaceScript } from './scripts'
 import { Identity } from './session/identity'
 import { LoginPage } from './session/login'
 import { remembered, useStore } from './store'
@@ -17,7 +20,7 @@ const chosenTheme = remembered('theme', themes[0])
 
 export function Shell() {
   const { pathname } = useStore(address)
-  const { signedOut, caller, switches } = useStore(session)
+  const { signedOut, caller, switches, unknownNamespace } = useStore(session)
   const theme = useStore(chosenTheme)
   useLayoutEffect(() => void (document.documentElement.dataset.theme = theme), [theme])
   // A dialog can show a token, which the next user must not see.
@@ -28,7 +31,11 @@ export function Shell() {
     <>
       {login ? <LoginPage /> : <Menu pathname={pathname} />}
       <main id="page" tabIndex={-1} hidden={login}>
-        {(caller || !signedOut) && <Boundary key={`${pathname} ${switches}`} pathname={pathname} />}
+        {unknownNamespace ? (
+          <NamespaceScript>{(s) => <s.UnknownNamespacePage />}</NamespaceScript>
+        ) : (
+          (caller || !signedOut) && <Boundary key={`${pathname} ${switches}`} pathname={pathname} />
+        )}
       </main>
       <Dialog suspended={login} />
     </>
@@ -60,6 +67,7 @@ function Menu({ pathname }: { pathname: string }) {
         <Icon name={menuOpen ? 'close' : 'menu'} />
       </button>
       <Identity />
+      <Namespaces />
       {visibleMenu().map(({ name, icon, sections }) => (
         <a href={`/${sections[0]}`} aria-current={name === current?.name}>
           <Icon name={icon} />
@@ -84,6 +92,16 @@ function Menu({ pathname }: { pathname: string }) {
       </label>
     </nav>
   )
+}
+
+/** Loads the selector only on a cluster that uses namespaces or a quota. */
+function Namespaces() {
+  const all = useCall('Namespace.List', {}, 5000).data?.namespaces ?? []
+  return namespace !== 'default' || all.some(({ name, maxOpen }) => name !== 'default' || maxOpen) ? (
+    <div class="namespace">
+      <NamespaceScript>{(s) => <s.NamespaceMenu all={all} />}</NamespaceScript>
+    </div>
+  ) : null
 }
 
 /** A page that cannot be drawn says so, and leaves the menu working. */

@@ -3,6 +3,7 @@ import { call } from '../api/call'
 import { useCall, useLive } from '../api/live'
 import type { Account, Role } from '../api/types'
 import { count } from '../format'
+import { namespace } from '../namespace/selection'
 import { type Action, ActionButton } from '../ui/action'
 import { Card, Empty, Facts, Page } from '../ui/page'
 import { deleteAction } from '../ui/registry'
@@ -115,10 +116,12 @@ export function AccountPage({ name }: { name: string }) {
                 Subject: <code>{subject}</code>,
                 Description: account.description,
                 Created: <Time of={account.created} />,
-                'Created by': account.createdBy && <Subject of={account.createdBy} />,
+                'Created by': account.createdBy && <Subject full of={account.createdBy} />,
               }}
             />
-            <a href={href(['audit'], { subject })}>Activity in the audit log</a>
+            <a href={href(['audit'], { subject: namespace === 'default' ? subject : `account:${namespace}/${name}` })}>
+              Activity in the audit log
+            </a>
           </div>
           <Card title="Roles" actions={<ActionButton action={grantTo(subject, roles)} />}>
             <Table

@@ -4,6 +4,7 @@ import { useCall } from '../api/live'
 import { isDenied } from '../api/request'
 import type { AuditChain, AuditRecord } from '../api/types'
 import { count, plural } from '../format'
+import { namespace } from '../namespace/selection'
 import { taskHref } from '../search/links'
 import { useSteady } from '../search/steady'
 import { type Action, ActionButton } from '../ui/action'
@@ -11,7 +12,7 @@ import { openDialog } from '../ui/dialog'
 import { type Field, useFields } from '../ui/form'
 import { Card, Empty, Facts, Loaded, Page } from '../ui/page'
 import { Badge } from '../ui/status'
-import { Pager, Table } from '../ui/table'
+import { type Column, Pager, Table } from '../ui/table'
 import { Copy } from '../ui/text'
 import { accountHref, pollInterval, Subject } from './parts'
 
@@ -22,6 +23,9 @@ const chainContents: Partial<Record<string, string>> = {
   work: 'Definitions, secrets and operations on executions',
   denied: 'Summaries of refused calls',
 }
+
+/** Only the cluster's administrators see the records of several namespaces. */
+const namespaceColumn: Column<AuditRecord> = ['Namespace', (r) => r.namespace]
 
 export function AuditPage() {
   const { chain, subject, action, target, since, until, cursor } = useParams()
@@ -40,7 +44,8 @@ export function AuditPage() {
                 empty={<Empty>No records {live.data.cursor && 'on this page '}match.</Empty>}
                 columns={[
                   ['Time', (r) => <time dateTime={r.time}>{localTime(r.time).replace('T', ' ')}</time>],
-                  ['Subject', (r) => <Subject of={r.subject} />],
+                  ['Subject', (r) => <Subject full of={r.subject} />],
+                  ...(live.data.records?.some((r) => r.namespace !== namespace) ? [namespaceColumn] : []),
                   ['Action', (r) => r.action],
                   ['Outcome', (r) => <Outcome of={r} />],
                   ['Target', (r) => <Target of={r} />, 'prose'],
@@ -106,7 +111,7 @@ function Outcome({ of: { outcome, count: calls } }: { of: AuditRecord }) {
   return <Badge tone="bad">Refused{Number(calls) > 1 && ` ${count(calls)} times`}</Badge>
 }
 
-function Target({ of: { action = '', target = '', outcome, operation } }: { of: AuditRecord }) {
+function Target({ of: { action = '', target = '', outcome, operation, namespace: owner } }: { of: AuditRecord }) {
   if (outcome !== 'ok')
     return (
       <>
@@ -115,7 +120,8 @@ function Target({ of: { action = '', target = '', outcome, operation } }: { of: 
       </>
     )
   const to = targetHref(action, target)
-  return to ? <a href={to}>{target}</a> : <>{target}</>
+  const selection = owner && owner !== namespace && !to?.startsWith('/ns/') ? `/ns/${owner}` : ''
+  return to ? <a href={selection + to}>{target}</a> : <>{target}</>
 }
 
 /** The pages of named objects, by the first part of an action. */
@@ -148,7 +154,8 @@ function showRecord(r: AuditRecord): void {
       <Facts
         of={{
           Time: r.time,
-          Subject: <Subject of={r.subject} />,
+          Namespace: r.namespace !== 'default' && r.namespace,
+          Subject: <Subject full of={r.subject} />,
           'Token ID': r.tokenId && <code>{r.tokenId}</code>,
           Source: r.source,
           Operation: r.operation && <code>{r.operation}</code>,

@@ -4,6 +4,7 @@ import { href } from '../address'
 import type { Live } from '../api/live'
 import { checkSession, session } from '../api/session'
 import type { AccessChangeResponse, Role } from '../api/types'
+import { localSubject } from '../namespace/subject'
 import type { Outcome } from '../ui/action'
 import type { Field, Values } from '../ui/form'
 import { Loaded, Page, Tabs } from '../ui/page'
@@ -38,18 +39,22 @@ export function AccessTab<T>({ tab, live, actions, children }: TabProps<T>) {
 
 export const accountOf = (subject = ''): string | undefined => /^account:(.+)/.exec(subject)?.[1]
 
-export const accountHref = (name?: string): string => href(['access', 'accounts', name])
+/** Returns the page of an account. The name of an account of another namespace is NAMESPACE/NAME. */
+export function accountHref(name = ''): string {
+  const [own, owner] = name.split('/').reverse()
+  return (owner ? `/ns/${owner}` : '') + href(['access', 'accounts', own])
+}
 
-/** Shows a subject, with a link if it is an account. */
-export function Subject({ of }: { of?: string }) {
-  const account = accountOf(of)
+/** Shows a subject, with a link if it is an account. Set full unless the subject is relative to the namespace. */
+export function Subject({ of, full }: { of?: string; full?: boolean }) {
+  const account = accountOf(full ? localSubject(of) : of)
   return account ? <a href={accountHref(account)}>{of}</a> : <span title={of}>{of}</span>
 }
 
 /** Returns a warning for a dialog if the change affects the user's own subject or one of their groups. */
 export function ownAccessWarning(subject = ''): string {
   const { subject: own, groups = [] } = session.value.caller ?? {}
-  return [own, ...groups].includes(subject) ? ' This affects your own session.' : ''
+  return [localSubject(own), ...groups].includes(subject) ? ' This affects your own session.' : ''
 }
 
 /** Waits for a change of access, which may affect the user's own permissions, and reports lagging nodes. */

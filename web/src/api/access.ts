@@ -46,6 +46,8 @@ export function denial(operation: Operation, target?: string): string | undefine
   }
   const other = otherPermissions[operation]
   const missing = other && !held(other) ? other : caller.deniedProcedures?.[procedureOf(operation)]
+  // An operation on the whole cluster needs its permission in the default namespace.
+  if (missing && held(missing)) return requires(`${missing} in the namespace default`)
   if (missing) return requires(missing)
   const permission = restrictable[operation]
   if (!permission || !target) return

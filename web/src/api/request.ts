@@ -1,4 +1,5 @@
 // Sends one HTTP request to the node that served the page. The browser adds the session cookie.
+import { prefix } from '../namespace/selection'
 
 /** Longer than the server works on any call, so that its own error comes first. */
 const timeout = 35_000
@@ -32,7 +33,7 @@ export async function request<T>(path: string, body?: object): Promise<T> {
     body: JSON.stringify(body),
   }
   const options: RequestInit = { ...post, credentials: 'same-origin', signal: AbortSignal.timeout(timeout) }
-  const response = await fetch(path, options).catch(() => {
+  const response = await fetch(prefix + path, options).catch(() => {
     throw new CallError(`The node at ${location.host} is not responding.`)
   })
   const answer = response.status === 204 ? {} : await response.json().catch(() => undefined)

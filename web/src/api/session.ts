@@ -1,13 +1,16 @@
 // Tracks who is signed in. The token is in an HttpOnly cookie, so the console learns about it only from WhoAmI.
+import { prefix } from '../namespace/selection'
 import { Store } from '../store'
 import { CallError, procedureOf, request } from './request'
-import type { GetLoginOptionsResponse, WhoAmIResponse } from './types'
+import type { GetLoginOptionsResponse, ListNamespacesResponse, WhoAmIResponse } from './types'
 
 export interface Session {
   /** Counts how often a caller has been replaced by another one. */
   switches: number
   /** The node requires a credential, or refuses the cookie. */
   signedOut?: boolean
+  /** The namespace in the URL does not exist. */
+  unknownNamespace?: boolean
   /** The latest known caller. It is kept after the session ends, so that the open page keeps its unsaved edits. */
   caller?: WhoAmIResponse
   options?: GetLoginOptionsResponse
@@ -36,16 +39,28 @@ function update(change: Partial<Session>): void {
   if (signedIn) tabs.postMessage(null)
 }
 
+/** Returns the namespace for a URL that selects none: that of the caller's account, or one in which they have a role. */
+async function homeNamespace({ namespace, permissions }: WhoAmIResponse): Promise<string | undefined> {
+  if (namespace !== 'default' || permissions) return namespace
+  const list = await request<ListNamespacesResponse>(procedureOf('Namespace.List'), {}).catch(() => undefined)
+  return list?.namespaces?.[0].name
+}
+
 async function check(): Promise<void> {
   const [caller, options] = await Promise.allSettled([
     request<WhoAmIResponse>(procedureOf('Access.WhoAmI'), {}),
     request<GetLoginOptionsResponse>(procedureOf('Access.GetLoginOptions'), {}),
   ])
+  const home = !prefix && caller.status === 'fulfilled' && (await homeNamespace(caller.value))
+  // The promise never settles, so that this page sends no requests before the browser replaces it.
+  if (home && home !== 'default')
+    return new Promise(() => location.replace(`/ns/${home}${location.pathname}${location.search}`))
   // Any other failure, such as a node that is down, says nothing about the session.
-  const refused = caller.status === 'rejected' && caller.reason instanceof CallError && caller.reason.status === 401
+  const status = caller.status === 'rejected' && (caller.reason as CallError).status
   update({
-    ...(caller.status === 'fulfilled' && { signedOut: false, caller: caller.value }),
-    ...(refused && { signedOut: true }),
+    ...(caller.status === 'fulfilled' && { signedOut: false, unknownNamespace: false, caller: caller.value }),
+    ...(status === 401 && { signedOut: true }),
+    ...(prefix && (status === 400 || status === 409) && { signedOut: false, unknownNamespace: true }),
     ...(options.status === 'fulfilled' && { options: options.value }),
   })
 }
@@ -81,7 +96,7 @@ export function watchSession(): void {
 export async function signIn(token: string): Promise<void> {
   await request('/auth/session', { token })
   await checkSession()
-  if (!isSignedIn(session.value))
+  if (!isSignedIn(session.value) && !session.value.unknownNamespace)
     throw new Error('The token is valid, but the session did not start. The browser must accept cookies over HTTPS.')
 }
 
@@ -91,5 +106,5 @@ export async function signOut(): Promise<void> {
     if (error.status !== 401) throw error
   })
   tabs.postMessage(null)
-  location.assign('/login')
+  location.assign(`${prefix}/login`)
 }

@@ -7,6 +7,7 @@ import type { IconName } from '../ui/icon'
 import { Card, Page } from '../ui/page'
 import { Badge, Notice, type Tone } from '../ui/status'
 import { Table } from '../ui/table'
+import { namespace, prefix } from '../namespace/selection'
 import { command, Time } from '../ui/text'
 import { BuildButtons } from './actions'
 import {
@@ -197,7 +198,7 @@ function NoBuilds({ application }: { application: string }) {
         </p>
         <div>
           1. Start your workers with a build name, in the form APPLICATION/ID. Use a new ID for each code change.
-          <CommandLine text={`export PAWL_BUILD=${shellWord(name)}`} />
+          <CommandLine text={`export ${prefix && `PAWL_NAMESPACE=${namespace} `}PAWL_BUILD=${shellWord(name)}`} />
         </div>
         <div>
           2. Promote the build on this page or with the CLI, so that it receives new executions.

@@ -1,6 +1,7 @@
 import { useEffect, useState } from 'preact/hooks'
 import { here } from '../address'
 import { count } from '../format'
+import { prefix } from '../namespace/selection'
 import { Notice } from '../ui/status'
 import type { Inspected } from './rows'
 
@@ -54,7 +55,7 @@ export function useChunks({ execution = {}, lastCursor = '0' }: Inspected, enabl
   useEffect(() => {
     if (!enabled) return
     const after = Math.max(chunks.at(-1)?.cursor ?? 0, Number(lastCursor) - maxChunks)
-    const events = new EventSource(`/streams/${execution.id}?after=${after}`)
+    const events = new EventSource(`${prefix}/streams/${execution.id}?after=${after}`)
     const kept = [...chunks]
     let length = kept.reduce((total, { text }) => total + text.length, 0)
     let timer = 0

@@ -1,4 +1,5 @@
 // The server's advice for a stall names CLI commands. The console names its own buttons instead.
+import { withNamespaceFlag } from '../namespace/selection'
 import { ExecutionLink } from '../ui/text'
 import { decisions } from './resolve'
 
@@ -16,7 +17,7 @@ export function Advice({ text }: { text: string }) {
 
 function Command({ line }: { line: string }) {
   const [button, id] = [buttonFor(line), /^pawl execution why (\S+)$/.exec(line)?.[1]]
-  return button ? <strong>{button}</strong> : id ? <ExecutionLink id={id} /> : <code>{line}</code>
+  return button ? <strong>{button}</strong> : id ? <ExecutionLink id={id} /> : <code>{withNamespaceFlag(line)}</code>
 }
 
 function buttonFor(line = ''): string | undefined {

@@ -4,6 +4,8 @@ import { type Live, useCall } from '../api/live'
 import { session } from '../api/session'
 import type { ActivityResponse, ActivitySample } from '../api/types'
 import { cause, count, duration, millis, shellWord, sum, words } from '../format'
+import { prefix } from '../namespace/selection'
+import { localSubject } from '../namespace/subject'
 import { PolicyScript } from '../scripts'
 import { literal } from '../search/complete'
 import { useStore } from '../store'
@@ -31,10 +33,10 @@ export function HomePage() {
     return (
       <Page title="Home">
         <Card>
-          <Empty command={`pawl grant viewer ${shellWord(caller?.subject ?? '')}`}>
+          <Empty command={`pawl grant viewer ${shellWord(localSubject(caller?.subject))}`}>
             {caller?.roles
               ? 'Your roles do not allow you to view workflows or the cluster.'
-              : 'You are signed in, but you have no role yet.'}{' '}
+              : `You are signed in, but you have no role ${prefix ? 'in this namespace' : 'yet'}.`}{' '}
             An administrator can grant you read access with this command:
           </Empty>
         </Card>
@@ -87,6 +89,7 @@ export function HomePage() {
           <QueueWait samples={activity.data?.samples} />
         </div>
       )}
+      {readsCluster && prefix && <small>The charts cover all namespaces.</small>}
       <DevPanel cluster={cluster} />
       {cluster.local && <PolicyScript>{(s) => <s.CarrierPanel />}</PolicyScript>}
       {(readsExecutions || readsQueues) && (

@@ -3,6 +3,7 @@
 // bulk dialog and the banners of forward-only executions.
 export { Conversation } from '../agent/conversation'
 export { EditorPage } from '../definition/editor'
+export { DefinitionsPage } from '../definition/list'
 export { DefinitionPage } from '../definition/page'
 export { DeploymentsPage } from '../deployment/page'
 export { EntitiesPage } from '../entity/list'

@@ -9,6 +9,7 @@ import { type Action, ActionButton } from '../ui/action'
 import { Card, Empty, Loaded, Page, Tabs } from '../ui/page'
 import { Badge, Notice } from '../ui/status'
 import { Table } from '../ui/table'
+import { namespace, prefix } from '../namespace/selection'
 import { command, Time } from '../ui/text'
 
 type Served = Queue & { servers: Worker[] }
@@ -123,8 +124,8 @@ export function QueuesPage({ name }: { name?: string }) {
                 id={(w) => `${w.name} ${w.node} ${w.polls}`}
                 empty={
                   build ? (
-                    <Empty command={`PAWL_BUILD=${build}`}>
-                      No workers are connected. If {build} is a build, start its program with this variable:
+                    <Empty command={`${prefix && `PAWL_NAMESPACE=${namespace} `}PAWL_BUILD=${build}`}>
+                      No workers are connected. If {build} is a build, start its program with this environment:
                     </Empty>
                   ) : isFunctionType(name) ? (
                     <Empty>

@@ -1,9 +1,10 @@
 import { here } from '../address'
+import { namespace, prefix } from '../namespace/selection'
 import { remembered, useStore } from '../store'
 import { type Action, ActionButton } from '../ui/action'
 import { Icon } from '../ui/icon'
 
-const saved = remembered<{ name: string; href: string }[]>('queries', [])
+const saved = remembered<{ name: string; href: string }[]>(namespace === 'default' ? 'queries' : `queries${prefix}`, [])
 
 const without = (name: string) => saved.value.filter((query) => query.name !== name)
 

@@ -2,6 +2,7 @@
 import { address, href } from '../address'
 import { isSignedIn, session, signOut } from '../api/session'
 import type { WhoAmIResponse } from '../api/types'
+import { prefix } from '../namespace/selection'
 import { useStore } from '../store'
 import { openDialog } from '../ui/dialog'
 import { Icon } from '../ui/icon'
@@ -44,7 +45,7 @@ export function Identity() {
             onClick={() => openDialog('Your session', <Details of={caller} />)}
           >
             <strong>{name}</strong>
-            <small>{caller.roles?.join(', ') ?? (caller.subject === 'root' ? 'key holder' : 'no role')}</small>
+            <small>{caller.roles?.join(', ') ?? withoutRole(caller)}</small>
           </button>
           <button class="plain" aria-label="Sign out" title="Sign out" onClick={leave}>
             <Icon name="exit" />
@@ -60,6 +61,12 @@ export function Identity() {
       )}
     </>
   )
+}
+
+/** Describes a caller without a role. The cluster's administrators need none outside the default namespace. */
+function withoutRole({ subject, permissions }: WhoAmIResponse): string {
+  if (subject === 'root') return 'key holder'
+  return permissions?.some(({ permission }) => permission === 'cluster.admin') ? 'cluster admin' : 'no role'
 }
 
 function Details({ of: caller }: { of: WhoAmIResponse }) {
@@ -78,7 +85,7 @@ function Details({ of: caller }: { of: WhoAmIResponse }) {
             </>
           ),
           Groups: caller.groups && <Tags of={caller.groups} />,
-          Roles: caller.roles?.join(', ') ?? 'None',
+          Roles: caller.roles?.join(', ') ?? (prefix ? 'None in this namespace' : 'None'),
           Permissions: permissions ? <Tags of={permissions} /> : 'None',
           'Token ID': caller.tokenId && <code>{caller.tokenId}</code>,
           Expires: caller.expires ? <Time of={caller.expires} /> : 'Never',

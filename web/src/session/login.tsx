@@ -1,8 +1,9 @@
 // The login page. It replaces the console at any address, so the requested page appears after the sign-in.
 import { useEffect, useState } from 'preact/hooks'
-import { go, href, useParams } from '../address'
+import { address, go, href, useParams } from '../address'
 import { checkSession, isSignedIn, session, signIn } from '../api/session'
 import { hasDrafts } from '../definition/drafts'
+import { withPrefix } from '../namespace/selection'
 import { useStore } from '../store'
 import { useAttempt } from '../ui/action'
 import { hasDialog } from '../ui/dialog'
@@ -19,8 +20,8 @@ export function LoginPage() {
   const current = useStore(session)
   const { mode, providers = [], keyRequired } = current.options ?? {}
   const params = useParams()
-  const ownAddress = location.pathname.startsWith('/login')
-  const destination = ownAddress ? localPath(params.return) : location.pathname + location.search
+  const ownAddress = address.value.pathname.startsWith('/login')
+  const destination = ownAddress ? withPrefix(localPath(params.return)) : location.pathname + location.search
   const failure = ownAddress && params.error?.slice(0, maxErrorLength)
   const ended = current.signedOut && current.caller && current.caller.subject !== 'anonymous'
   const unsaved = hasDrafts() || hasDialog()

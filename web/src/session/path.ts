@@ -1,3 +1,3 @@
 /** Returns a path of the console for a return address from the URL. Any other address leads to the home page. */
 export const localPath = (address = ''): string =>
-  /^\/(?![/\\]|login|auth\/|docs)[!-~]*$/.test(address) ? address : '/'
+  /^(?!(\/ns\/[^/]*)?\/([/\\]|login|auth\/|docs))\/[!-~]*$/.test(address) ? address : '/'

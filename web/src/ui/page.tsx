@@ -3,6 +3,7 @@ import type { ComponentChildren } from 'preact'
 import { useEffect } from 'preact/hooks'
 import type { Live } from '../api/live'
 import { indexOf } from '../format'
+import { namespace, prefix, withNamespaceFlag } from '../namespace/selection'
 import { Failure } from './status'
 
 interface PageProps {
@@ -17,7 +18,7 @@ interface PageProps {
 }
 
 export function Page({ title, parent, badge, actions, live, children }: PageProps) {
-  useEffect(() => void (document.title = `${title} · Pawl`), [title])
+  useEffect(() => void (document.title = `${title} · ${prefix && `${namespace} · `}Pawl`), [title])
   return (
     <>
       <header class="page-head">
@@ -100,7 +101,7 @@ export function Empty({ children, command }: { children: ComponentChildren; comm
   return (
     <div class="empty">
       <p>{children}</p>
-      {command && <code>{command}</code>}
+      {command && <code>{withNamespaceFlag(command)}</code>}
     </div>
   )
 }

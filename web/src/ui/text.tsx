@@ -2,6 +2,7 @@
 import { useState } from 'preact/hooks'
 import { href } from '../address'
 import { millis, relative, shellWord, shortId } from '../format'
+import { namespace, prefix } from '../namespace/selection'
 import { Icon } from './icon'
 
 export function Time({ of }: { of?: string }) {
@@ -69,8 +70,8 @@ export function command(
   flags: Record<string, string | boolean | undefined> = {},
 ): string {
   const address = location.protocol === 'https:' ? location.origin : location.host !== '127.0.0.1:8080' && location.host
-  const options = Object.entries({ ...flags, address }).flatMap(([flag, value]: [string, unknown]) =>
-    !value ? [] : value === true ? [`--${flag}`] : [`--${flag}`, String(value)],
+  const options = Object.entries({ ...flags, address, namespace: prefix && namespace }).flatMap(
+    ([flag, value]: [string, unknown]) => (!value ? [] : value === true ? [`--${flag}`] : [`--${flag}`, String(value)]),
   )
   const operands = args.filter((arg) => arg !== undefined)
   const rest = operands.some((arg) => arg.startsWith('-')) ? [...options, '--', ...operands] : [...operands, ...options]
