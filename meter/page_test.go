@@ -25,7 +25,7 @@ func TestPageHasTheTable(t *testing.T) {
 	if !found {
 		t.Fatalf("%s has no heading %q", pagePath, tables)
 	}
-	known := map[string]bool{}
+	known := map[string]bool{NamespaceLabel: true}
 	b := strings.Builder{}
 	b.WriteString(head + tables)
 	for _, p := range Parts() {

@@ -14,6 +14,9 @@ type alert struct {
 	fix     string // Markdown
 }
 
+// namespaceText names the namespace in a summary. The series of the default namespace have no such label.
+const namespaceText = `namespace {{ or $labels.pawl_namespace "default" }}`
+
 func (a alert) severity() string {
 	if a.pages {
 		return "critical"
@@ -259,25 +262,32 @@ var workAlerts = []alert{{
 	name: "PawlQueueBacklog", wait: "10m",
 	// Without the build's prefix, a deployment neither duplicates the alert nor invalidates its silences.
 	// The label "source" keeps the series distinct until max combines them.
-	query:   `max by (job, queue) (label_replace(label_replace(pawl_tasks_oldest_waiting_seconds, "source", "$1", "queue", "(.+)"), "queue", "$1", "queue", "[^:/]+/[^:]+:(.+)")) > 300`,
-	summary: "A task in queue {{ $labels.queue }} has waited for more than 5 minutes.",
+	query:   `max by (job, pawl_namespace, queue) (label_replace(label_replace(pawl_tasks_oldest_waiting_seconds, "source", "$1", "queue", "(.+)"), "queue", "$1", "queue", "[^:/]+/[^:]+:(.+)")) > 300`,
+	summary: "A task in queue {{ $labels.queue }} of " + namespaceText + " has waited for more than 5 minutes.",
 	meaning: "The queue has too few workers or is paused, or a limit or a policy holds its tasks. The alert combines the queues of all builds.",
 	check:   "Run `pawl queue list` and `pawl worker list`. `pawl execution why ID` explains why one execution waits.",
 	fix:     "Start more workers, resume the queue with `pawl queue resume`, or raise the limit of the [policy](policies.md).",
 }, {
+	name: "PawlNamespaceQuotaNearlyFull", wait: "5m",
+	query:   "max by (job, pawl_namespace) (pawl_open_executions / pawl_open_executions_quota) >= 0.9",
+	summary: "The open executions in " + namespaceText + " have reached 90% of its quota.",
+	meaning: "At 100%, starts in this namespace fail with 429 and the code `exhausted`. Open executions, their children, schedules and events continue.",
+	check:   "`pawl namespace list` shows the use of each quota. `pawl doctor --namespace NAME` finds missing workers and stalled functions.",
+	fix:     "Add workers, end executions that are stuck, or raise the quota with `pawl namespace update NAME --max-open N`.",
+}, {
 	name: "PawlBuildWithoutWorkers", wait: "10m",
-	query:   "min by (job, build) (pawl_build_unserved_queues) > 0\nand\nmax by (job, build) (pawl_build_open_executions + pawl_build_open_tasks) > 0",
-	summary: "Build {{ $labels.build }} has open work, but lacks workers.",
+	query:   "min by (job, pawl_namespace, build) (pawl_build_unserved_queues) > 0\nand\nmax by (job, pawl_namespace, build) (pawl_build_open_executions + pawl_build_open_tasks) > 0",
+	summary: "Build {{ $labels.build }} in " + namespaceText + " has open work, but lacks workers.",
 	meaning: "A function or step of the build has no worker. Its executions wait, because they never fall back to other code.",
 	check:   "Run `pawl build list` and `pawl doctor`. A retry or a restore can give a drained build new work.",
 	fix:     "Start the build's workers again, or [move its executions](builds.md#old-builds). Run `pawl build wait` before you stop old workers.",
 }, {
 	// The wait is shorter than the range, so that a short batch of failures also fires the alert.
 	name: "PawlExecutionsFailing", wait: "5m",
-	query: `sum by (job, definition) (increase(pawl_definition_executions_ended_total{status=~"FAILED|TIMED_OUT"}[10m])) >= 5` + "\nand\n" +
-		`sum by (job, definition) (rate(pawl_definition_executions_ended_total{status=~"FAILED|TIMED_OUT"}[10m]))` + "\n" +
-		`  / sum by (job, definition) (rate(pawl_definition_executions_ended_total[10m])) > 0.1`,
-	summary: "More than 10% of the executions of {{ $labels.definition }} fail.",
+	query: `sum by (job, pawl_namespace, definition) (increase(pawl_definition_executions_ended_total{status=~"FAILED|TIMED_OUT"}[10m])) >= 5` + "\nand\n" +
+		`sum by (job, pawl_namespace, definition) (rate(pawl_definition_executions_ended_total{status=~"FAILED|TIMED_OUT"}[10m]))` + "\n" +
+		`  / sum by (job, pawl_namespace, definition) (rate(pawl_definition_executions_ended_total[10m])) > 0.1`,
+	summary: "More than 10% of the executions of {{ $labels.definition }} in " + namespaceText + " fail.",
 	meaning: "At least 5 executions of this definition, and more than 10% of those that finished, failed or timed out in 10 minutes.",
 	check:   "Find the failed executions with `pawl execution list` or in the console. `pawl execution why ID` shows the failed task and its reason.",
 	fix:     "Fix the worker or its dependency, or roll back the definition. Then [retry the executions](errors.md). A failed forward-only function needs [a new execution](stuck.md#start-again).",
@@ -290,15 +300,15 @@ var workAlerts = []alert{{
 	fix:     "Fix the workers, send heartbeats, or raise the timeout. See [Lost workers](workers.md#lost-workers).",
 }, {
 	name: "PawlCircuitBreakerOpen", wait: "15m",
-	query:   "max by (job, policy) (pawl_policy_open_breakers) > 0",
-	summary: "A circuit breaker of policy {{ $labels.policy }} is open.",
+	query:   "max by (job, pawl_namespace, policy) (pawl_policy_open_breakers) > 0",
+	summary: "A circuit breaker of policy {{ $labels.policy }} in " + namespaceText + " is open.",
 	meaning: "A dependency keeps failing, so Pawl holds its tasks.",
 	check:   "`pawl policy keys NAME` shows the keys whose breaker is open.",
 	fix:     "Repair the dependency. The [breaker](policies.md#circuit-breaker) closes when tasks succeed again, or with `pawl policy close`.",
 }, {
 	name: "PawlFunctionsStalled", wait: "15m",
-	query:   "max by (job, definition) (pawl_functions_stalled) > 0",
-	summary: "Executions of function {{ $labels.definition }} are stalled.",
+	query:   "max by (job, pawl_namespace, definition) (pawl_functions_stalled) > 0",
+	summary: "Executions of function {{ $labels.definition }} in " + namespaceText + " are stalled.",
 	meaning: "A step keeps failing or is parked, or the code has a bug or does not fit the recorded calls. By default, the executions wait indefinitely, and nothing is compensated.",
 	check:   "`pawl execution list --stalled` lists the executions with their reasons. `pawl execution why ID` shows the stack trace and the commands that apply.",
 	fix: "Deploy a fix or roll back. For a [forward-only function](stuck.md), run `pawl execution retry --query 'def = NAME AND stalled = true'`, " +
@@ -335,8 +345,8 @@ var securityAlerts = []alert{{
 	fix:     "[Rotate the CA](tls.md#rotating-the-ca). Start early, because every client needs the new `ca.pem`.",
 }, {
 	name: "PawlTokensExpiring", wait: "1h",
-	query:   "max by (job) (pawl_tokens_expiring) > 0",
-	summary: "An account's token expires within 30 days.",
+	query:   "max by (job, pawl_namespace) (pawl_tokens_expiring) > 0",
+	summary: "An account's token in " + namespaceText + " expires within 30 days.",
 	meaning: "Workers, clients and scrapers that use the token fail after it expires.",
 	check:   "`pawl doctor` names the tokens, and `pawl token list` shows all expiry dates.",
 	fix:     "[Issue a new token](access.md#token-expiry-and-rotation), deploy it, and revoke the old one.",

@@ -277,39 +277,48 @@ groups:
   - name: pawl-work
     rules:
       - alert: PawlQueueBacklog
-        expr: max by (job, queue) (label_replace(label_replace(pawl_tasks_oldest_waiting_seconds{job="pawl"}, "source", "$1", "queue", "(.+)"), "queue", "$1", "queue", "[^:/]+/[^:]+:(.+)")) > 300
+        expr: max by (job, pawl_namespace, queue) (label_replace(label_replace(pawl_tasks_oldest_waiting_seconds{job="pawl"}, "source", "$1", "queue", "(.+)"), "queue", "$1", "queue", "[^:/]+/[^:]+:(.+)")) > 300
         for: 10m
         labels:
           severity: warning
         annotations:
           description: The queue has too few workers or is paused, or a limit or a policy holds its tasks. The alert combines the queues of all builds.
           runbook_url: https://github.com/pawlhq/pawl/blob/main/docs/alerts.md#pawlqueuebacklog
-          summary: A task in queue {{ $labels.queue }} has waited for more than 5 minutes.
+          summary: A task in queue {{ $labels.queue }} of namespace {{ or $labels.pawl_namespace "default" }} has waited for more than 5 minutes.
+      - alert: PawlNamespaceQuotaNearlyFull
+        expr: max by (job, pawl_namespace) (pawl_open_executions{job="pawl"} / pawl_open_executions_quota{job="pawl"}) >= 0.9
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          description: At 100%, starts in this namespace fail with 429 and the code exhausted. Open executions, their children, schedules and events continue.
+          runbook_url: https://github.com/pawlhq/pawl/blob/main/docs/alerts.md#pawlnamespacequotanearlyfull
+          summary: The open executions in namespace {{ or $labels.pawl_namespace "default" }} have reached 90% of its quota.
       - alert: PawlBuildWithoutWorkers
         expr: |-
-          min by (job, build) (pawl_build_unserved_queues{job="pawl"}) > 0
+          min by (job, pawl_namespace, build) (pawl_build_unserved_queues{job="pawl"}) > 0
           and
-          max by (job, build) (pawl_build_open_executions{job="pawl"} + pawl_build_open_tasks{job="pawl"}) > 0
+          max by (job, pawl_namespace, build) (pawl_build_open_executions{job="pawl"} + pawl_build_open_tasks{job="pawl"}) > 0
         for: 10m
         labels:
           severity: warning
         annotations:
           description: A function or step of the build has no worker. Its executions wait, because they never fall back to other code.
           runbook_url: https://github.com/pawlhq/pawl/blob/main/docs/alerts.md#pawlbuildwithoutworkers
-          summary: Build {{ $labels.build }} has open work, but lacks workers.
+          summary: Build {{ $labels.build }} in namespace {{ or $labels.pawl_namespace "default" }} has open work, but lacks workers.
       - alert: PawlExecutionsFailing
         expr: |-
-          sum by (job, definition) (increase(pawl_definition_executions_ended_total{job="pawl", status=~"FAILED|TIMED_OUT"}[10m])) >= 5
+          sum by (job, pawl_namespace, definition) (increase(pawl_definition_executions_ended_total{job="pawl", status=~"FAILED|TIMED_OUT"}[10m])) >= 5
           and
-          sum by (job, definition) (rate(pawl_definition_executions_ended_total{job="pawl", status=~"FAILED|TIMED_OUT"}[10m]))
-            / sum by (job, definition) (rate(pawl_definition_executions_ended_total{job="pawl"}[10m])) > 0.1
+          sum by (job, pawl_namespace, definition) (rate(pawl_definition_executions_ended_total{job="pawl", status=~"FAILED|TIMED_OUT"}[10m]))
+            / sum by (job, pawl_namespace, definition) (rate(pawl_definition_executions_ended_total{job="pawl"}[10m])) > 0.1
         for: 5m
         labels:
           severity: warning
         annotations:
           description: At least 5 executions of this definition, and more than 10% of those that finished, failed or timed out in 10 minutes.
           runbook_url: https://github.com/pawlhq/pawl/blob/main/docs/alerts.md#pawlexecutionsfailing
-          summary: More than 10% of the executions of {{ $labels.definition }} fail.
+          summary: More than 10% of the executions of {{ $labels.definition }} in namespace {{ or $labels.pawl_namespace "default" }} fail.
       - alert: PawlLeasesExpiring
         expr: sum by (job) (rate(pawl_leases_expired_total{job="pawl"}[5m])) > 0
         for: 30m
@@ -320,23 +329,23 @@ groups:
           runbook_url: https://github.com/pawlhq/pawl/blob/main/docs/alerts.md#pawlleasesexpiring
           summary: Task leases keep expiring.
       - alert: PawlCircuitBreakerOpen
-        expr: max by (job, policy) (pawl_policy_open_breakers{job="pawl"}) > 0
+        expr: max by (job, pawl_namespace, policy) (pawl_policy_open_breakers{job="pawl"}) > 0
         for: 15m
         labels:
           severity: warning
         annotations:
           description: A dependency keeps failing, so Pawl holds its tasks.
           runbook_url: https://github.com/pawlhq/pawl/blob/main/docs/alerts.md#pawlcircuitbreakeropen
-          summary: A circuit breaker of policy {{ $labels.policy }} is open.
+          summary: A circuit breaker of policy {{ $labels.policy }} in namespace {{ or $labels.pawl_namespace "default" }} is open.
       - alert: PawlFunctionsStalled
-        expr: max by (job, definition) (pawl_functions_stalled{job="pawl"}) > 0
+        expr: max by (job, pawl_namespace, definition) (pawl_functions_stalled{job="pawl"}) > 0
         for: 15m
         labels:
           severity: warning
         annotations:
           description: A step keeps failing or is parked, or the code has a bug or does not fit the recorded calls. By default, the executions wait indefinitely, and nothing is compensated.
           runbook_url: https://github.com/pawlhq/pawl/blob/main/docs/alerts.md#pawlfunctionsstalled
-          summary: Executions of function {{ $labels.definition }} are stalled.
+          summary: Executions of function {{ $labels.definition }} in namespace {{ or $labels.pawl_namespace "default" }} are stalled.
       - alert: PawlCompensationFailed
         expr: sum by (job) (increase(pawl_compensations_failed_total{job="pawl"}[1h])) > 0
         labels:
@@ -369,14 +378,14 @@ groups:
           runbook_url: https://github.com/pawlhq/pawl/blob/main/docs/alerts.md#pawlcaexpiring
           summary: The built-in CA expires within 30 days.
       - alert: PawlTokensExpiring
-        expr: max by (job) (pawl_tokens_expiring{job="pawl"}) > 0
+        expr: max by (job, pawl_namespace) (pawl_tokens_expiring{job="pawl"}) > 0
         for: 1h
         labels:
           severity: warning
         annotations:
           description: Workers, clients and scrapers that use the token fail after it expires.
           runbook_url: https://github.com/pawlhq/pawl/blob/main/docs/alerts.md#pawltokensexpiring
-          summary: An account's token expires within 30 days.
+          summary: An account's token in namespace {{ or $labels.pawl_namespace "default" }} expires within 30 days.
       - alert: PawlAccessDenials
         expr: sum by (job, reason) (rate(pawl_access_denials_total{job="pawl", reason!="rate_limit"}[5m])) > 1
         for: 15m

@@ -1,6 +1,9 @@
 package monitoring
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 var dashboards = []dashboard{clusterDashboard, workDashboard}
 
@@ -10,6 +13,18 @@ const (
 	ofDefinitions = `{definition=~"$definition"}`
 	ofQueues      = `{queue=~"$queue"}`
 )
+
+// scopedLabels are the labels whose values are names in a namespace.
+var scopedLabels = []string{"application", "build", "definition", "policy", "queue"}
+
+// groupBy returns the legend and the grouping labels for one series per value of a label. Equal names in two namespaces
+// get separate series.
+func groupBy(label string) (legend, labels string) {
+	if slices.Contains(scopedLabels, label) {
+		return "{{pawl_namespace}} {{" + label + "}}", "pawl_namespace, " + label
+	}
+	return "{{" + label + "}}", label
+}
 
 // perNode returns one series for each selected node.
 func perNode(expr string) query { return query{"{{instance}}", scoped(expr, `instance=~"$instance"`)} }
@@ -24,17 +39,20 @@ func perSecond(counter, by string) string {
 
 // rateBy returns the rate of a counter with one series for each value of a label.
 func rateBy(label, counter string) query {
-	return query{"{{" + label + "}}", perSecond(counter, label)}
+	legend, labels := groupBy(label)
+	return query{legend, perSecond(counter, labels)}
 }
 
 // maxBy returns a gauge of the replicated state, which every node reports, once for each value of a label.
 func maxBy(label, gauge string) query {
-	return query{"{{" + label + "}}", fmt.Sprintf("max by (%s) (%s)", label, gauge)}
+	legend, labels := groupBy(label)
+	return query{legend, fmt.Sprintf("max by (%s) (%s)", labels, gauge)}
 }
 
 // quantileBy returns a quantile of a histogram for each value of a label.
 func quantileBy(label string, quantile float64, buckets string) query {
-	return query{"{{" + label + "}}", fmt.Sprintf("histogram_quantile(%v, %s)", quantile, perSecond(buckets, label+", le"))}
+	legend, labels := groupBy(label)
+	return query{legend, fmt.Sprintf("histogram_quantile(%v, %s)", quantile, perSecond(buckets, labels+", le"))}
 }
 
 // percentiles returns the median and the 99th percentile of a histogram.
@@ -107,7 +125,7 @@ var clusterDashboard = dashboard{
 			`min(pawl_tls_expiry_timestamp_seconds{certificate="server"}) - time()`, badBelow(14*86400)),
 		stat("Built-in CA", "s", "Time until the built-in CA expires. There is no data with your own certificates.",
 			`min(pawl_tls_expiry_timestamp_seconds{certificate="ca"}) - time()`, badBelow(30*86400)),
-		stat("Expiring tokens", "none", "Tokens of accounts that expire within 30 days.", "max(pawl_tokens_expiring)", badFrom(1)),
+		stat("Expiring tokens", "none", "Tokens of accounts that expire within 30 days.", "sum(max by (pawl_namespace) (pawl_tokens_expiring))", badFrom(1)),
 	}}},
 }
 
@@ -122,24 +140,27 @@ var workDashboard = dashboard{
 	name: "work", title: "Pawl / Work", description: "Executions, queues, workers and policies of a Pawl cluster.",
 	filters: []filter{{"definition", "Definition", "pawl_definition_executions_ended_total"}, {"queue", "Queue", "pawl_tasks_waiting"}},
 	rows: []row{{"Overview", []panel{
-		stat("Running", "short", "Executions with the status RUNNING.", `max(pawl_workflows{status="RUNNING"})`, neutral),
-		stat("Stalled", "short", "Functions that cannot continue until their code is fixed or a parked call is resolved.", "sum(max by (definition) (pawl_functions_stalled))", badFrom(1)),
+		stat("Running", "short", "Executions with the status RUNNING.", `sum(max by (pawl_namespace) (pawl_workflows{status="RUNNING"}))`, neutral),
+		stat("Stalled", "short", "Functions that cannot continue until their code is fixed or a parked call is resolved.", "sum(max by (pawl_namespace, definition) (pawl_functions_stalled))", badFrom(1)),
 		stat("Started", "ops", "Executions started per second.", perSecond("pawl_executions_started_total", ""), neutral),
 		stat("Completed", "ops", "Executions completed per second.", perSecond(`pawl_executions_ended_total{status="COMPLETED"}`, ""), neutral),
 		stat("Failure ratio", "percentunit", "Share of the finished executions that failed or timed out. There is no data while none finish.",
 			perSecond(failedExecutions, "")+" / ("+perSecond("pawl_executions_ended_total", "")+" > 0)", badFrom(0.1)),
-		stat("Tasks waiting", "short", "Tasks that wait for a worker in the selected queues.", "sum(max by (queue) (pawl_tasks_waiting"+ofQueues+"))", neutral),
+		stat("Tasks waiting", "short", "Tasks that wait for a worker in the selected queues.", "sum(max by (pawl_namespace, queue) (pawl_tasks_waiting"+ofQueues+"))", neutral),
 		stat("Longest wait", "s", "Age of the oldest waiting task in the selected queues.", "max(pawl_tasks_oldest_waiting_seconds"+ofQueues+")", badFrom(300)),
 	}}, {"Executions", []panel{
 		graph("Throughput", "ops", "Executions started and finished per second, for all definitions.",
 			query{"started", perSecond("pawl_executions_started_total", "")}, rateBy("status", "pawl_executions_ended_total")),
-		graph("Open executions", "short", "Executions that have not finished.", maxBy("status", `pawl_workflows{status=~"RUNNING|PAUSED"}`)),
+		graph("Open executions", "short", "Executions that have not finished.",
+			query{"{{pawl_namespace}} {{status}}", `max by (pawl_namespace, status) (pawl_workflows{status=~"RUNNING|PAUSED"})`}),
+		graph("Quota usage", "percentunit", "Open executions as a share of the quota of their namespace. At 100%, starts are refused. There is no data without a quota.",
+			query{"{{pawl_namespace}} quota", "max by (pawl_namespace) (pawl_open_executions / pawl_open_executions_quota)"}),
 		graph("Failed compensations", "none", "Compensations that failed permanently in the previous hour. Each needs a manual fix.",
 			query{"failed", "sum(increase(pawl_compensations_failed_total[1h]))"}),
 	}}, {"Definitions", []panel{
 		graph("Finished executions", "ops", "Throughput by definition. Names beyond the first 200 are combined as (others).", rateBy("definition", endedByDefinition)),
 		graph("Failure ratio", "percentunit", "Share of the finished executions that failed or timed out.",
-			query{"{{definition}}", perSecond(failedByDefinition, "definition") + " / (" + perSecond(endedByDefinition, "definition") + " > 0)"}),
+			query{"{{pawl_namespace}} {{definition}}", rateBy("definition", failedByDefinition).expr + " / (" + rateBy("definition", endedByDefinition).expr + " > 0)"}),
 		graph("Duration, median", "s", "Time from start to completion, including waits and retries. It is estimated from wide buckets.", quantileBy("definition", 0.5, completedDurations)),
 		graph("Duration, p99", "s", "Time from start to completion, including waits and retries. It is estimated from wide buckets.", quantileBy("definition", 0.99, completedDurations)),
 	}}, {"Queues", []panel{

@@ -32,6 +32,9 @@ var selector = regexp.MustCompile(`\b(up|(?:pawl|process|go)_\w+)\b(?:\{([^}]*)\
 // scoped adds label matchers to every metric in a query, so that the tables need not repeat them.
 func scoped(query, matchers string) string {
 	return selector.ReplaceAllStringFunc(query, func(s string) string {
+		if s == "pawl_namespace" { // This label looks like a metric.
+			return s
+		}
 		m := selector.FindStringSubmatch(s)
 		return m[1] + "{" + strings.TrimSuffix(matchers+", "+m[2], ", ") + "}"
 	})

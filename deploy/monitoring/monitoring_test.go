@@ -69,10 +69,10 @@ var (
 // unknownNames returns the metrics in a query that no node exports, and the labels in the query and in its
 // legend or summary that these metrics lack.
 func unknownNames(expr, text string) (unknown []string) {
-	known, available := labelsBySeries(), []string{"job", "instance", "exported_cluster"}
+	known, available := labelsBySeries(), []string{"job", "instance", "exported_cluster", meter.NamespaceLabel}
 	for _, m := range selector.FindAllStringSubmatch(expr, -1) {
 		labels, ok := known[m[1]]
-		if !ok {
+		if !ok && m[0] != meter.NamespaceLabel {
 			unknown = append(unknown, m[1])
 		}
 		for _, label := range matcherLabel.FindAllStringSubmatch(m[2], -1) {
@@ -100,6 +100,15 @@ func TestQueriesUseOnlyExistingMetricsAndLabels(t *testing.T) {
 	check := func(where, expr, text string) {
 		if unknown := unknownNames(expr, text); len(unknown) > 0 || !selector.MatchString(expr) {
 			t.Errorf("%s: unknown metrics or labels %q in %s", where, unknown, expr)
+		}
+		for _, m := range grouping.FindAllStringSubmatch(expr, -1) {
+			labels := strings.Split(m[1], ", ")
+			if slices.ContainsFunc(labels, func(l string) bool { return slices.Contains(scopedLabels, l) }) && !slices.Contains(labels, meter.NamespaceLabel) {
+				t.Errorf("%s: %s combines equal names of different namespaces", where, m[0])
+			}
+		}
+		if shownLabel.MatchString(text) && strings.Contains(expr, meter.NamespaceLabel) && !strings.Contains(text, meter.NamespaceLabel) {
+			t.Errorf("%s: %q does not name the namespace", where, text)
 		}
 	}
 	for _, a := range allAlerts() {
@@ -164,7 +173,7 @@ func TestEverySelectorInTheRuleFileHasTheJob(t *testing.T) {
 	}
 	want := 0
 	for _, a := range allAlerts() {
-		want += len(selector.FindAllString(a.query, -1))
+		want += len(selector.FindAllString(a.query, -1)) - strings.Count(a.query, meter.NamespaceLabel)
 	}
 	if got := bytes.Count(file, []byte(`{job="pawl"`)); got != want {
 		t.Errorf("got %d selectors with the job, want %d", got, want)

@@ -13,7 +13,7 @@ import (
 var runbookIntro string
 
 // labelTemplate matches the Prometheus template for a label in a summary.
-var labelTemplate = regexp.MustCompile(`\{\{ \$labels\.(\w+) \}\}`)
+var labelTemplate = regexp.MustCompile(`\{\{ (?:or )?\$labels\.(?:pawl_)?(\w+)[^}]*\}\}`)
 
 func runbook() []byte {
 	out := bytes.NewBufferString(runbookIntro)

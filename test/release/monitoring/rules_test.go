@@ -124,6 +124,10 @@ var alertCases = map[string]alertCase{
 		},
 		quiet: func(s *simulation) { s.set(1, `pawl_tasks_oldest_waiting_seconds{queue="charge"}`, onset, end, 300) },
 	},
+	"PawlNamespaceQuotaNearlyFull": {
+		fires: func(s *simulation) { openExecutions(s, 90) },
+		quiet: func(s *simulation) { openExecutions(s, 89) },
+	},
 	"PawlBuildWithoutWorkers": lasting(10, func(s *simulation, from, to int) {
 		s.set(allNodes, `pawl_build_open_executions{build="shop/a"}`, 0, end, 1)
 		s.set(allNodes, `pawl_build_open_tasks{build="shop/a"}`, 0, end, 0)
@@ -165,6 +169,13 @@ var alertCases = map[string]alertCase{
 	"PawlSpansDropped": sustained(`pawl_spans_dropped_total{reason="rejected"}`, 1),
 }
 
+// openExecutions simulates a namespace with a quota of 100, next to a busy default namespace without a quota.
+func openExecutions(s *simulation, open float64) {
+	s.set(allNodes, "pawl_open_executions", 0, end, 5000)
+	s.set(allNodes, `pawl_open_executions{pawl_namespace="billing"}`, onset, end, open)
+	s.set(allNodes, `pawl_open_executions_quota{pawl_namespace="billing"}`, 0, end, 100)
+}
+
 func TestEveryAlertHasACase(t *testing.T) {
 	var alerts []string
 	for _, r := range shippedRules(t) {
@@ -199,6 +210,13 @@ func TestEachFaultFiresOnlyItsAlert(t *testing.T) {
 func TestShortBatchThatFailsFiresAnAlert(t *testing.T) {
 	s := healthyCluster(1, 30)
 	s.count(1, `pawl_definition_executions_ended_total{definition="nightly",status="FAILED"}`, onset, onset+1, 50)
+	s.verify(t, expectation{"firing", []string{"PawlExecutionsFailing"}})
+}
+
+func TestHealthyNamespaceDoesNotHideTheFailuresOfAnother(t *testing.T) {
+	s := healthyCluster(1, 30)
+	s.count(1, `pawl_definition_executions_ended_total{definition="sync",status="COMPLETED"}`, 0, end, 1000)
+	s.count(1, `pawl_definition_executions_ended_total{definition="sync",pawl_namespace="billing",status="FAILED"}`, onset, end, 5)
 	s.verify(t, expectation{"firing", []string{"PawlExecutionsFailing"}})
 }
 
