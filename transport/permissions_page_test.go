@@ -34,7 +34,7 @@ var permissionDescriptions = map[access.Permission]string{
 	access.AccessManage:     "Manage accounts, tokens and bindings. A caller with it can give itself any role.",
 	access.AuditRead:        "Read the audit log",
 	access.ClusterRead:      "Read the full cluster status, activity, metrics and the details of health checks",
-	access.ClusterAdmin:     "Manage members, leadership, backups, roles, identity providers and the access mode",
+	access.ClusterAdmin:     "Manage members, leadership, backups, namespaces, roles, identity providers and the access mode. A caller with it has every permission in every namespace.",
 }
 
 func TestPermissionsPageMatchesTheTable(t *testing.T) {
@@ -73,7 +73,7 @@ func permissionRows(t *testing.T) string {
 }
 
 func operationRows() string {
-	const head = "\n\n| Operation | Permission | Size limit | Timeout |\n|---|---|---|---|\n"
+	const head = "\n\n| Operation | Scope | Permission | Size limit | Timeout |\n|---|---|---|---|---|\n"
 	var rpcs, routes, others []string
 	for _, op := range gate.Operations() {
 		switch name, isRPC := strings.CutPrefix(op.Name, "/pawl.api.v1."); {
@@ -91,7 +91,9 @@ func operationRows() string {
 	}
 	slices.SortStableFunc(routes, byPath)
 	slices.SortStableFunc(others, byPath)
-	return "\n## RPCs\n\nThe size limit of a stream applies to each message. A caller may set its own deadline, up to 65 s." + head + strings.Join(rpcs, "") +
+	const scopes = "\nAn operation with the scope `namespace` acts in the request's [namespace](namespaces.md), and needs its permission there. " +
+		"A `global` operation ignores the selected namespace, and needs its permission in `default`.\n"
+	return scopes + "\n## RPCs\n\nThe size limit of a stream applies to each message. A caller may set its own deadline, up to 65 s." + head + strings.Join(rpcs, "") +
 		"\n## REST routes\n\n`/health`, `/metrics`, `/api-docs`, `/actuator/…` and `/swagger-ui` are also served without the prefix `/api`." + head + strings.Join(routes, "") +
 		"\n## Other paths\n\nOnly `pawl dev` serves `/dev/kill-leader`." + head + strings.Join(others, "")
 }
@@ -122,5 +124,9 @@ func operationRow(name string, op *gate.Operation) string {
 	if op.Timeout == 0 {
 		timeout = "none"
 	}
-	return fmt.Sprintf("| `%s` | %s | %s | %s |\n", name, permission, size, timeout)
+	scope := "global"
+	if op.Reach == gate.InNamespace {
+		scope = "namespace"
+	}
+	return fmt.Sprintf("| `%s` | %s | %s | %s | %s |\n", name, scope, permission, size, timeout)
 }
