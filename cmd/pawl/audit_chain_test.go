@@ -62,13 +62,14 @@ func TestAuditVerifyDetectsChangedAndMissingRecords(t *testing.T) {
 
 func TestEveryFieldOfAnAuditRecordIsCoveredByItsHash(t *testing.T) {
 	lines, _ := auditLines(t, "a")
-	var fields map[string]string
+	var fields map[string]any
 	if err := json.Unmarshal([]byte(lines[0]), &fields); err != nil {
 		t.Fatal(err)
 	}
 	changed := map[string]string{"chain": "work", "count": "1", "time": "2023-11-14T22:13:20.123001Z"}
 	for name, value := range fields {
-		if fields[name] = value + "1"; changed[name] != "" {
+		text, _ := value.(string) // A number field also accepts a string.
+		if fields[name] = text + "1"; changed[name] != "" {
 			fields[name] = changed[name]
 		}
 		line, _ := json.Marshal(fields)

@@ -76,6 +76,7 @@ func argumentOffers(cmd *cobra.Command, word string) cli.Offers {
 		return cli.FixedOffers(security.PermissionNames()...)
 	case "NAME":
 		switch noun := cli.NounOf(cmd); {
+		case cli.PathOf(cmd) == "namespace create": // The name must be new.
 		case noun == "context":
 			return cli.ContextOffers
 		case cli.FlagText(cmd, "task-type") == "true", cli.PathOf(cmd) == "definition history", cli.PathOf(cmd) == "definition rollback":
@@ -136,7 +137,7 @@ func flagOffers(cmd *cobra.Command, name string) cli.Offers {
 		return cli.FixedOffers("debug", "info", "warn", "error")
 	case "nodes", "expect":
 		return cli.FixedOffers("1", "3", "5")
-	case "definition", "queue", "event", "role", "provider":
+	case "definition", "queue", "event", "role", "provider", "namespace":
 		return cli.RegistryOffers(name)
 	case "subject", "as":
 		return cli.FromCluster(security.SubjectOffers)

@@ -26,6 +26,9 @@ func fail(cmd *cobra.Command, err error, args []string) int {
 	} else if failed != nil {
 		p.Next = cli.NextAfterError(failed, err, p)
 	}
+	if p.Exit != cli.ExitUsage { // A usage error names the command that has failed, and suggests none.
+		p.Error = cli.KeepNamespace(cmd, p.Error)
+	}
 	if e, ok := errors.AsType[*work.UnconfirmedError](err); ok {
 		if !cli.AsksForJSON(cmd, args) {
 			e.Print(failed)

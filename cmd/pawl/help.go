@@ -25,7 +25,7 @@ var helpSections = map[string][]helpSection{
 		{"Develop", "new dev demo", "sandbox mcp import"},
 		{"Run", "execution worker build schedule", "task queue entity human"},
 		{"Configure", "definition policy secret", "env schema integration handler listener"},
-		{"Operate", "server cluster doctor backup", "top ready retention node bench chaos"},
+		{"Operate", "server cluster doctor backup", "namespace top ready retention node bench chaos"},
 		{"Secure", "init login", "logout whoami can access account token role grant ungrant provider keys audit"},
 		{"Set up the CLI", "context", "completion version help"},
 	},

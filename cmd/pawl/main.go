@@ -7,7 +7,7 @@
 //	security  contexts, login, accounts, tokens, roles, identity providers, cluster keys and the audit log
 //	work      executions, entities, tasks, queues, workers and the MCP bridge
 //	registry  definitions, builds, policies, schedules, handlers, other registered resources, and imports
-//	operate   cluster membership, backups, retention, doctor, ready and top
+//	operate   cluster membership, namespaces, backups, retention, doctor, ready and top
 //	run       server, dev, demo, sandbox, chaos, bench and new
 //
 // Most tests are in this directory, because they run whole commands and share one test binary.
@@ -82,7 +82,7 @@ workers; Pawl drives every execution to completion.`,
 	)
 	root.AddCommand(
 		operate.NewTop(g), operate.NewCluster(g), operate.NewNode(g), operate.NewRetention(g),
-		operate.NewBackup(g), operate.NewDoctor(g), operate.NewReady(g),
+		operate.NewBackup(g), operate.NewDoctor(g), operate.NewReady(g), operate.NewNamespace(g),
 	)
 	root.AddCommand(
 		run.NewDev(g), run.NewServer(version), run.NewDemo(g), run.NewSandbox(),
@@ -92,6 +92,7 @@ workers; Pawl drives every execution to completion.`,
 	cli.AttachHints(g, root)
 	work.AttachLookups(g, root)
 	cli.AttachPayloadKeys(root)
+	cli.IgnoreNamespaceIn(root, "demo", "sandbox", "bench", "chaos run", "chaos doctor")
 	attachAliases(root)
 	attachCompletion(g, root)
 	cli.WrapFlagHelp(root)

@@ -133,6 +133,7 @@ func (d *desk) dryRun(line string) {
 const tourOfCommands = `version
 !new python project
 !init keys; keys list --keys keys; !keys add --keys keys; !keys promote --keys keys; !keys retire --keys keys
+!namespace create team; !namespace update team --max-open 5; namespace list; !namespace delete team
 !context set here $node; !context use here; context list; context show; !context delete here
 definition validate order.yaml; definition test order.yaml --mocks mocks.yaml; !definition apply order.yaml; definition get order; definition list
 !execution start waits --key k; execution get --key k; execution history $executionId; execution list; execution why $executionId

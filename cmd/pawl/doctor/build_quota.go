@@ -18,7 +18,13 @@ const (
 
 // buildQuotas reports the applications that are closest to their quota of builds.
 func (r *Report) buildQuotas(metrics meter.Reading, builds []*apiv1.Build) {
-	used := func(app string) float64 { return metrics.Value(meter.ApplicationBuildQuota, app) }
+	value := func(metric *meter.Figure, app string) float64 {
+		if r.Namespace != "" {
+			return metrics.Value(metric, app, r.Namespace)
+		}
+		return metrics.Value(metric, app)
+	}
+	used := func(app string) float64 { return value(meter.ApplicationBuildQuota, app) }
 	apps := []string{meter.Others}
 	for _, b := range builds { // The list is ordered by application.
 		apps = append(apps, b.Application)
@@ -26,7 +32,7 @@ func (r *Report) buildQuotas(metrics meter.Reading, builds []*apiv1.Build) {
 	apps = slices.DeleteFunc(slices.Compact(apps), func(app string) bool { return used(app) < buildQuotaAdvice })
 	slices.SortStableFunc(apps, func(a, b string) int { return cmp.Compare(used(b), used(a)) })
 	for _, app := range apps[:min(len(apps), maxBuildQuotaFindings)] {
-		size := fmt.Sprintf("%s with %.1f MiB of declarations", count(int(metrics.Value(meter.ApplicationBuilds, app)), "build"), metrics.Value(meter.ApplicationBuildBytes, app)/(1<<20))
+		size := fmt.Sprintf("%s with %.1f MiB of declarations", count(int(value(meter.ApplicationBuilds, app)), "build"), value(meter.ApplicationBuildBytes, app)/(1<<20))
 		what := fmt.Sprintf("application %s has %s, and is at %.0f%% of its quota; at 100%%, its new builds are refused", app, size, used(app))
 		fix := `check that PAWL_BUILD changes only with the code, and remove unused builds of any application with "pawl build delete": docs/builds.md#old-builds`
 		if app == meter.Others {

@@ -27,6 +27,8 @@ type BundleOptions struct {
 	// CPUProfile is the duration of each node's CPU profile, in whole seconds. Zero omits the profile.
 	CPUProfile time.Duration
 	Version    string // the version of this program
+	// Namespace is the namespace that the client selects, or "".
+	Namespace string
 }
 
 // BundleSummary describes a support bundle.
@@ -73,7 +75,7 @@ func Bundle(ctx context.Context, client *http.Client, w io.Writer, o BundleOptio
 		return BundleSummary{}, emptyBundleError(nodes)
 	}
 	b := &bundle{archive: zip.NewWriter(w), summary: BundleSummary{Missing: []string{}}}
-	report, err := json.MarshalIndent(check(ctx, nodes, o.Discovery), "", "  ")
+	report, err := json.MarshalIndent(check(ctx, nodes, o.Discovery, o.Namespace), "", "  ")
 	if err != nil {
 		return BundleSummary{}, err
 	}

@@ -21,8 +21,9 @@ const (
 )
 
 // Cluster checks the nodes at these addresses. With discovery, it also checks all members that they report.
-func Cluster(ctx context.Context, client *http.Client, addrs []string, discovery bool) *Report {
-	return check(ctx, discover(ctx, client, addrs, discovery), discovery)
+// namespace is the name that the client sends with each request, or "".
+func Cluster(ctx context.Context, client *http.Client, addrs []string, discovery bool, namespace string) *Report {
+	return check(ctx, discover(ctx, client, addrs, discovery), discovery, namespace)
 }
 
 // discover queries the nodes at these addresses and, with discovery, the other members that they report.
@@ -47,7 +48,10 @@ func discover(ctx context.Context, client *http.Client, addrs []string, discover
 	return nodes
 }
 
-func check(ctx context.Context, nodes []*node, discovery bool) *Report {
+func check(ctx context.Context, nodes []*node, discovery bool, namespace string) *Report {
+	if r := namespaceOnly(ctx, nodes, namespace); r != nil {
+		return r
+	}
 	r, best := &Report{Of: "no cluster"}, furthest(nodes)
 	if best != nil {
 		r.Of = "a cluster of " + count(len(best.status.Members), "node")
@@ -58,13 +62,11 @@ func check(ctx context.Context, nodes []*node, discovery bool) *Report {
 		r.versions(best)
 		r.upgrade(best, nodes)
 		r.clusterKeys(best, nodes)
-		r.waiting(ctx, best, r.workers(ctx, best))
-		r.builds(ctx, best)
-		r.policies(ctx, best)
-		r.executions(ctx, best)
-		r.definitions(ctx, best)
 		r.access(best)
-		r.jobGrants(ctx, best)
+		r.namespace(ctx, best, namespace)
+		if r.Namespace != "" {
+			r.Of = "namespace " + r.Namespace + " of " + r.Of
+		}
 		r.capacity(nodes)
 	}
 	r.allStarting(nodes)

@@ -37,7 +37,7 @@ func TestAdvertisedAddressOfAnotherClusterIsNotExamined(t *testing.T) {
 	own := serveStatus(t, &apiv1.ClusterStatusResponse{ClusterId: "own", LeaderId: "a", Applied: 1,
 		Members: []*apiv1.Member{{NodeId: "a", Self: true, Alive: true, Voter: true}, {NodeId: "b", ClientAddress: other, Alive: true, Voter: true}}})
 	for _, discovery := range []bool{true, false} {
-		r := Cluster(t.Context(), http.DefaultClient, []string{own}, discovery)
+		r := Cluster(t.Context(), http.DefaultClient, []string{own}, discovery, "")
 		warned := slices.ContainsFunc(r.Findings, func(f Finding) bool {
 			return f.Node == other && strings.Contains(f.What, "unreachable from this machine")
 		})

@@ -30,8 +30,10 @@ type Finding struct {
 
 // Report names the subject of a check and lists its findings, the most severe first.
 type Report struct {
-	Of       string    `json:"of"`
-	Findings []Finding `json:"findings"`
+	Of string `json:"of"`
+	// Namespace is the namespace whose work was checked. It is empty for the default namespace.
+	Namespace string    `json:"namespace,omitempty"`
+	Findings  []Finding `json:"findings"`
 	// Advice is separate from Findings, which is empty for a healthy cluster.
 	Advice []Finding `json:"advice,omitempty"`
 	// Capacity lists the limits of the cluster, the nearest first.

@@ -34,13 +34,14 @@ const (
 
 // node is the state that one node reports about itself.
 type node struct {
-	addr    string
-	client  *http.Client
-	refused *refusal                     // set if the node refuses this client
-	silent  error                        // set if the node does not respond at all
-	checks  []string                     // the failing checks of /readyz, verbatim
-	status  *apiv1.ClusterStatusResponse // nil if the node does not serve requests
-	metrics meter.Reading                // nil if the node does not serve requests
+	addr       string
+	client     *http.Client
+	refused    *refusal                     // set if the node refuses this client
+	silent     error                        // set if the node does not respond at all
+	checks     []string                     // the failing checks of /readyz, verbatim
+	status     *apiv1.ClusterStatusResponse // nil if the node does not serve requests
+	restricted *apiv1.ClusterStatusResponse // the status for a caller without cluster.read, or nil
+	metrics    meter.Reading                // nil if the node does not serve requests
 }
 
 // refusal is a response that rejects the credential or the plain-text connection.
@@ -110,7 +111,7 @@ func askNode(ctx context.Context, client *http.Client, addr string) *node {
 		defer body.Close()
 		n.metrics, _ = meter.Read(body) // a node without metrics has other findings
 	} else if errors.As(err, &n.refused) {
-		n.status = nil // Without cluster.read, the status has no health information.
+		n.status, n.restricted = nil, status // Without cluster.read, the status has no health information.
 	}
 	return n
 }

@@ -156,7 +156,7 @@ func (e *lateError) Error() string { return e.text }
 func (e *lateError) Unwrap() error { return e.cause }
 
 // WithContext returns globals that connect only as a context specifies, so that a credential of another
-// cluster is never sent.
+// cluster is never sent. They select no namespace.
 func (g *Globals) WithContext(c ClusterContext) *Globals {
 	return &Globals{Address: c.Address, Credentials: c.credentials(), Output: g.Output, Timeout: g.Timeout, Discovery: g.Discovery}
 }

@@ -38,7 +38,8 @@ type ContextFile struct {
 // ClusterContext holds the connection settings of one cluster.
 type ClusterContext struct {
 	Address string `yaml:"address"`
-	// The credentials apply only while the context also provides the address.
+	// The namespace and the credentials apply only while the context also provides the address.
+	Namespace      string `yaml:"namespace,omitempty"`
 	Token          string `yaml:"token,omitempty"`
 	TokenFile      string `yaml:"token_file,omitempty"`
 	CAFile         string `yaml:"ca_file,omitempty"`
@@ -120,7 +121,7 @@ func (c ClusterContext) credentials() Credentials {
 	return Credentials{Token: c.Token, TokenFile: c.TokenFile, CAFile: c.CAFile, ClientCertFile: c.ClientCertFile, ClientKeyFile: c.ClientKeyFile}
 }
 
-// Updated returns the context with new addresses, and with the credentials from the command's flags.
+// Updated returns the context with new addresses, and with the namespace and the credentials from the command's flags.
 // It drops the previous credentials if an address is new, because they were not issued for that address.
 func (c ClusterContext) Updated(cmd *cobra.Command, addresses string) (ClusterContext, error) {
 	flags := CredentialsFromFlags(cmd)
@@ -134,7 +135,13 @@ func (c ClusterContext) Updated(cmd *cobra.Command, addresses string) (ClusterCo
 		if c.credentials().identifies() && !flags.identifies() && !IsDryRun(cmd) {
 			fmt.Fprintln(cmd.ErrOrStderr(), `warning: the context has a new address, so its credential was removed; run "pawl login", or pass --token-file`)
 		}
-		c = ClusterContext{CAFile: c.CAFile}
+		c = ClusterContext{Namespace: c.Namespace, CAFile: c.CAFile}
+	}
+	if f := cmd.Flag("namespace"); f.Changed {
+		c.Namespace = f.Value.String()
+	}
+	if err := checkNamespaceName("namespace", c.Namespace); err != nil && c.Namespace != "" {
+		return c, err
 	}
 	c.Address = addresses
 	if cmd.Flag("token").Changed || cmd.Flag("token-file").Changed {
@@ -175,6 +182,9 @@ type Destination struct {
 	Context string `json:"context"`
 	Address string `json:"address"`
 	From    string `json:"from"`
+	// Namespace is the selected namespace for "pawl context show", and NamespaceFrom is the setting that selected it.
+	Namespace     string `json:"namespace,omitempty"`
+	NamespaceFrom string `json:"namespaceFrom,omitempty"`
 	// Credential describes the credential for "pawl context show".
 	Credential string `json:"credential,omitempty"`
 

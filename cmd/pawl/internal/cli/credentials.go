@@ -28,6 +28,9 @@ type Credentials struct {
 	CAFile                        string
 	ClientCertFile, ClientKeyFile string
 
+	// Namespace is the namespace in which the caller acts, or "" for that of its account.
+	Namespace string
+
 	Root       bool   // the token is a root token from Keys
 	ServerName string // the TLS server name to use with Keys; the default is the host of each address
 }
@@ -96,7 +99,9 @@ func credentialsOf(cmd *cobra.Command, d Destination) (Credentials, error) {
 	}
 	c.Keys = cmp.Or(c.Keys, os.Getenv("PAWL_KEYS"))
 	c.Root = c.Root || c.Keys != "" && !c.identifies()
-	return c, nil
+	var err error
+	c.Namespace, _, err = NamespaceOf(cmd, d)
+	return c, err
 }
 
 // identifies reports whether c names a caller.
@@ -134,7 +139,7 @@ func (c Credentials) ring() (ring *keyring.Ring, err error) {
 	return ring, nil
 }
 
-// Options returns the SDK options for comma-separated addresses. They set every credential, so that
+// Options returns the SDK options for comma-separated addresses. They set every credential and the namespace, so that
 // the SDK does not read the environment again.
 func (c Credentials) Options(addresses string) ([]pawl.Option, error) {
 	list := strings.Split(addresses, ",")
@@ -160,7 +165,7 @@ func (c Credentials) Options(addresses string) ([]pawl.Option, error) {
 			}
 		}
 	}
-	return append(trust, token, pawl.WithClientCertificate(c.ClientCertFile, c.ClientKeyFile), pawl.WithAddresses(list...)), nil
+	return append(trust, token, pawl.WithClientCertificate(c.ClientCertFile, c.ClientKeyFile), pawl.WithAddresses(list...), pawl.WithNamespace(c.Namespace)), nil
 }
 
 // trustedWithKeys returns the built-in CA together with the CA file or the system's CAs, because the

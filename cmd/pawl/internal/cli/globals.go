@@ -37,6 +37,7 @@ func (g *Globals) AddFlags(root *cobra.Command) {
 	f := root.PersistentFlags()
 	f.StringVar(&g.Address, "address", Env("PAWL_ADDR", DefaultAddress), "comma-separated client addresses of the cluster (PAWL_ADDR)")
 	f.String("context", os.Getenv("PAWL_CONTEXT"), "name of the context to use; see pawl context (PAWL_CONTEXT)")
+	f.StringP("namespace", "n", "", "namespace to use; see pawl namespace (PAWL_NAMESPACE)")
 	f.StringVarP(&g.Output, "output", "o", Env("PAWL_OUTPUT", "table"), "output format: table or json (PAWL_OUTPUT)")
 	g.Timeout = DefaultTimeout
 	f.DurationVar(&g.Timeout, "timeout", g.Timeout, "request timeout (PAWL_TIMEOUT)")

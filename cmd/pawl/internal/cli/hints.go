@@ -37,6 +37,9 @@ var plainWord = regexp.MustCompile(`^[\pL\pM\pN_./:,@+=-]+$`)
 func (h *Hints) Add(command string, args ...string) {
 	line := "pawl " + command
 	for _, name := range h.connectionFlags() {
+		if name == "namespace" && strings.HasPrefix(command, "namespace ") {
+			continue
+		}
 		if f := h.Cmd.Flag(name); f != nil && f.Changed && !strings.HasSuffix(command, "--help") && command != "dev" {
 			line += " --" + name + " " + ShellWord(f.Value.String())
 		}
@@ -54,10 +57,10 @@ func (h *Hints) Add(command string, args ...string) {
 
 // connectionFlags lists the flags that a hint repeats. It never repeats --token.
 func (h *Hints) connectionFlags() []string {
-	if PathOf(h.Cmd) == "context set" { // The context stores the credential flags.
+	if PathOf(h.Cmd) == "context set" { // The context stores the namespace and the credential flags.
 		return []string{"address", "context"}
 	}
-	return append([]string{"address", "context"}, CredentialFileFlags...)
+	return append([]string{"address", "context", "namespace"}, CredentialFileFlags...)
 }
 
 // ShellWord returns s as one shell word, with quotes only if it needs them.
@@ -346,6 +349,8 @@ func NextAfterError(cmd *cobra.Command, err error, p Problem) []string {
 		}
 		h.Add("context show")
 		h.Add("doctor")
+	case p.Code == "no_namespace", p.Code == "exhausted" && p.Field == "max_open":
+		h.Add("namespace list")
 	case p.Code == "no_definition":
 		h.Add("definition list")
 	case p.Exit == ExitNotFound:

@@ -183,8 +183,11 @@ func InputIsTerminal(cmd *cobra.Command) bool {
 	return ok && term.IsTerminal(int(in.Fd()))
 }
 
-// Ask prints a question and reports whether the user answers yes.
+// Ask prints a question and reports whether the user answers yes. It names any namespace other than the default one.
 func Ask(cmd *cobra.Command, question string) (bool, error) {
+	if name := selectedNamespace(cmd); IsOtherNamespace(name) {
+		question = "in namespace " + name + ", " + question
+	}
 	fmt.Fprint(cmd.ErrOrStderr(), question+" [y/N] ")
 	line, err := bufio.NewReader(io.LimitReader(cmd.InOrStdin(), maxAnswer)).ReadString('\n')
 	if err != nil && !errors.Is(err, io.EOF) {

@@ -58,6 +58,12 @@ func RegisteredNames(ctx context.Context, c *pawl.Client, noun string) ([]string
 	case "account":
 		res, err := c.Access().ListAccounts(ctx, &apiv1.ListAccountsRequest{})
 		return Distinct(res.GetAccounts(), (*apiv1.Account).GetName), err
+	case "namespace":
+		if err := RequireNamespaces(ctx, c); err != nil {
+			return nil, err
+		}
+		res, err := c.Namespaces().List(ctx, &apiv1.ListNamespacesRequest{})
+		return Distinct(res.GetNamespaces(), (*apiv1.Namespace).GetName), err
 	case "provider":
 		res, err := c.Providers().List(ctx, &apiv1.ListProvidersRequest{})
 		return Distinct(res.GetProviders(), (*apiv1.Provider).GetName), err
@@ -94,6 +100,9 @@ func Distinct[T any](items []T, text func(T) string) []string {
 // FullStatus returns the cluster's status. It refuses a restricted status, in which all members would appear to be down.
 func FullStatus(ctx context.Context, c *pawl.Client) (*apiv1.ClusterStatusResponse, error) {
 	res, err := c.Cluster().Status(ctx, &apiv1.ClusterStatusRequest{})
+	if res.GetRestricted() && IsOtherNamespace(c.Namespace()) {
+		return nil, Refusalf("permission_denied", "the cluster status needs the permission cluster.read, which only a role in the namespace default gives")
+	}
 	if res.GetRestricted() {
 		return nil, Refusalf("permission_denied", "the cluster status needs the permission cluster.read; the role monitor has it")
 	}

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/backup"
+	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
+	"github.com/pawlhq/pawl/fsm"
 )
 
 // maxListedBuilds limits the builds that one line names. The JSON output has all of them.
@@ -33,6 +35,20 @@ func warnAboutPromotions(w io.Writer, r *backup.PromotionReport, clusterID strin
 	}
 }
 
+// printResumeCommands lists the commands for each namespace of a paused cluster. others excludes the default namespace,
+// and nothing is printed without any.
+func printResumeCommands(w io.Writer, others []string) {
+	if len(others) == 0 {
+		return
+	}
+	fmt.Fprintln(w, "pawl: note: every namespace is paused; after the start, review and resume each one separately:")
+	for _, name := range append([]string{fsm.DefaultNamespaceName}, others...) {
+		fmt.Fprintf(w, "  pawl build list --namespace %s\n  pawl queue resume '*' --namespace %[1]s\n", name)
+	}
+}
+
+func buildName(s backup.BuildShare) string { return s.Build + cli.InNamespace(s.Namespace) }
+
 // warnAboutUndone prints one line for each promotion. It names a promotion's cluster only if that is not clusterID.
 func warnAboutUndone(w io.Writer, operation string, undone []backup.Promotion, clusterID string) {
 	for _, p := range undone {
@@ -41,7 +57,7 @@ func warnAboutUndone(w io.Writer, operation string, undone []backup.Promotion, c
 }
 
 func describePromotion(p backup.Promotion, clusterID string) string {
-	text := fmt.Sprintf("the promotion of %s to %d%% at %s, index %d", p.Build, p.Percent, p.Time.Format(time.RFC3339), p.Index)
+	text := fmt.Sprintf("the promotion of %s to %d%% at %s, index %d", buildName(p.BuildShare), p.Percent, p.Time.Format(time.RFC3339), p.Index)
 	if p.Cluster != clusterID {
 		text += " of cluster " + p.Cluster
 	}
@@ -57,7 +73,7 @@ func describeShares(shares []backup.BuildShare) string {
 	}
 	var names []string
 	for _, s := range shares[:min(len(shares), maxListedBuilds)] {
-		names = append(names, fmt.Sprintf("%s (%d%%)", s.Build, s.Percent))
+		names = append(names, fmt.Sprintf("%s (%d%%)", buildName(s), s.Percent))
 	}
 	if more := len(shares) - len(names); more > 0 {
 		names = append(names, fmt.Sprintf("and %d more", more))

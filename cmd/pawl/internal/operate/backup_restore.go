@@ -48,6 +48,9 @@ store has after the restore point, and names the time after which it cannot know
 Review them before you resume dispatch, because work that runs again on another
 build can get new idempotency keys.
 
+A restore covers all namespaces. --paused pauses each of them. Review and resume
+them separately, with --namespace.
+
 An encrypted backup needs its cluster key (--keys) or the private key of a backup
 recipient (--identity). With --keys, the restored data directory is encrypted.
 An identity does not decrypt secrets: without the old cluster key, set each
@@ -155,6 +158,9 @@ func (r *restoreFlags) reportPromotions(cmd *cobra.Command, summary backupSummar
 		warnAboutUndone(w, "restore", report.Undone, summary.Cluster)
 	} else {
 		warnAboutPromotions(w, report, summary.Cluster, r.paused)
+		if r.paused {
+			printResumeCommands(w, report.Namespaces)
+		}
 	}
 }
 

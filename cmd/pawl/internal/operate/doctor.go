@@ -32,6 +32,9 @@ problem comes with a command or a manual page that explains the fix. With
 --data, check the data directory of a stopped node instead; an encrypted one
 needs --keys. The command changes nothing.
 
+The checks of queues, workers, builds, executions and the quota cover only the
+selected namespace.
+
 The exit code is 0 if there are no problems, 10 if there are only warnings, and
 11 if something is broken. Advice does not affect the exit code.`,
 		Example: "  pawl doctor --address 10.0.0.1:8080\n  pawl doctor --data /var/lib/pawl", Args: cli.NoArgs,
@@ -51,7 +54,7 @@ The exit code is 0 if there are no problems, 10 if there are only warnings, and
 				return err
 			}
 			defer client.CloseIdleConnections()
-			return printDoctorReport(cmd, g, doctor.Cluster(cmd.Context(), client, strings.Split(g.Address, ","), g.Discovery))
+			return printDoctorReport(cmd, g, doctor.Cluster(cmd.Context(), client, strings.Split(g.Address, ","), g.Discovery, g.Namespace()))
 		},
 	}
 	c.Flags().StringVar(&data, "data", "", "data directory of a stopped node")
@@ -61,6 +64,11 @@ The exit code is 0 if there are no problems, 10 if there are only warnings, and
 
 // printDoctorReport prints a report, and returns an error that carries the matching exit code.
 func printDoctorReport(cmd *cobra.Command, g *cli.Globals, r *doctor.Report) error {
+	for _, findings := range [][]doctor.Finding{r.Findings, r.Advice} {
+		for i := range findings {
+			findings[i].Fix = cli.KeepNamespace(cmd, findings[i].Fix)
+		}
+	}
 	if g.JSON() {
 		if err := cli.PrintJSON(cmd, r); err != nil {
 			return err
@@ -119,7 +127,7 @@ permission cluster.admin.`,
 				name = args[0]
 			}
 			return writeBundle(cmd, g, name, doctor.BundleOptions{
-				Addresses: strings.Split(g.Address, ","), Discovery: g.Discovery, CPUProfile: cpuProfile, Version: g.FullVersion,
+				Addresses: strings.Split(g.Address, ","), Discovery: g.Discovery, CPUProfile: cpuProfile, Version: g.FullVersion, Namespace: g.Namespace(),
 			})
 		},
 	}

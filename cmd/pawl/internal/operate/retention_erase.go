@@ -24,7 +24,8 @@ func newRetentionErase(g *cli.Globals) *cobra.Command {
 		Use: "erase", Short: "Erase the data of deleted and expired executions from all nodes now",
 		Long: `Erase the data of deleted and expired executions from the Raft log, snapshots,
 spill files and history files of all nodes. Each node also does this
-automatically within 24 hours.
+automatically within 24 hours. An erasure covers all namespaces, and needs the
+permission execution.delete in the namespace default.
 
 The command waits for all nodes, by default for up to 30 minutes. It exits with
 5 if a node is unreachable, with 1 if an erasure failed, and with 6 if one is

@@ -41,7 +41,8 @@ func NewTop(g *cli.Globals) *cobra.Command {
 		Use: "top", Short: "Monitor throughput, nodes, queues and workers",
 		Long: `Show the cluster's activity and refresh it every second, until you press q or
 Ctrl-C. The busiest queues and workers come first. The command needs no leader,
-and fails over to another node if one dies.
+and fails over to another node if one dies. The queues, workers and failures
+are those of the selected namespace.
 
 If the output is redirected, it prints one snapshot. With -o json, it prints one
 document with the fields cluster, activity, queues and workers.`,
@@ -77,7 +78,7 @@ func takeFrame(ctx context.Context, c *pawl.Client) (f TopFrame, err error) {
 		return f, err
 	}
 	f.Workers, err = c.Workers().List(ctx, &apiv1.ListWorkersRequest{})
-	f.taken = time.Now()
+	f.namespace, f.taken = c.Namespace(), time.Now()
 	return f, err
 }
 

@@ -22,12 +22,13 @@ const (
 
 // TopFrame is the state of a cluster at one point in time.
 type TopFrame struct {
-	Cluster  *apiv1.ClusterStatusResponse
-	Activity *apiv1.ActivityResponse
-	Queues   *apiv1.ListQueuesResponse
-	Workers  *apiv1.ListWorkersResponse
-	taken    time.Time
-	trouble  error // the error that prevented a newer frame
+	Cluster   *apiv1.ClusterStatusResponse
+	Activity  *apiv1.ActivityResponse
+	Queues    *apiv1.ListQueuesResponse
+	Workers   *apiv1.ListWorkersResponse
+	namespace string // of the queues, workers and failures
+	taken     time.Time
+	trouble   error // the error that prevented a newer frame
 }
 
 // Drawing returns the terminal output that draws the frame over the previous one.
@@ -92,6 +93,9 @@ func (f TopFrame) heading() []string {
 	at := f.taken.Format(time.TimeOnly)
 	if f.trouble != nil {
 		return []string{"NO RESPONSE since " + at + ", retrying: " + cli.InLine(f.trouble.Error())}
+	}
+	if cli.IsOtherNamespace(f.namespace) {
+		warnings = append(warnings, "namespace "+f.namespace+"; the rates and nodes are those of the whole cluster")
 	}
 	if len(f.Workers.Unreached) > 0 {
 		warnings = append(warnings, work.UnreachedText(f.Workers))

@@ -55,8 +55,8 @@ APPLICATION/none stands for the workers without a build.`,
 				case len(res.Unreached) > 0:
 					fmt.Fprintln(cmd.ErrOrStderr(), "warning: these nodes did not report their workers: "+strings.Join(res.Unreached, ", "))
 				}
-				err = printBuilds(cmd.OutOrStdout(), res.Builds)
-				printCanaryWarnings(cmd.ErrOrStderr(), res.Builds)
+				err = printBuilds(cli.KeepingNamespace(cmd, cmd.OutOrStdout()), res.Builds)
+				printCanaryWarnings(cli.KeepingNamespace(cmd, cmd.ErrOrStderr()), res.Builds)
 				return err
 			})
 		},
@@ -148,7 +148,7 @@ func printPromotion(g *cli.Globals, cmd *cobra.Command, req *apiv1.PromoteBuildR
 	for _, name := range res.Replaced {
 		lines = append(lines, fmt.Sprintf(`keep the workers of %s running until "pawl build wait %[1]s" returns`, name))
 	}
-	return cli.PrintResult(g, cmd, res, strings.Join(lines, "\n"))
+	return cli.PrintResult(g, cmd, res, cli.KeepNamespace(cmd, strings.Join(lines, "\n")))
 }
 
 func newBuildDelete(g *cli.Globals) *cobra.Command {

@@ -33,8 +33,8 @@ func (d *drain) replayWhenServed(ctx context.Context, batch []*apiv1.DrainItem) 
 		case err != nil, len(unserved) == 0 && !wasUnserved: // The queue is paused, or its workers are busy.
 			return err
 		case len(unserved) > 0 && !time.Now().Before(deadline):
-			return cli.Refusalf(string(fsm.Conflict), "%s, so nothing was changed; start one with PAWL_BUILD=%s, or raise --worker-timeout, which is %s",
-				noWorkerText(unserved), d.plan.Target, d.workerTimeout)
+			return cli.Refusalf(string(fsm.Conflict), "%s, so nothing was changed; start one with %s, or raise --worker-timeout, which is %s",
+				noWorkerText(unserved), d.workerEnvironment(d.plan.Target), d.workerTimeout)
 		}
 		wasUnserved = len(unserved) > 0
 	}
@@ -56,13 +56,21 @@ func (d *drain) checkWorkers(target *apiv1.Build) error {
 	switch {
 	case len(target.Unserved) == 0:
 	case d.workerTimeout == 0:
-		return cli.Refusalf(string(fsm.Conflict), "%s; start one with PAWL_BUILD=%s", noWorkerText(target.Unserved), target.Name)
+		return cli.Refusalf(string(fsm.Conflict), "%s; start one with %s", noWorkerText(target.Unserved), d.workerEnvironment(target.Name))
 	case !d.warnedOfWorkers && !d.g.JSON():
 		d.warnedOfWorkers = true
-		fmt.Fprintf(d.cmd.ErrOrStderr(), "warning: %s; replays wait up to %s for one, and count as demand; without an autoscaler, start a worker with PAWL_BUILD=%s\n",
-			noWorkerText(target.Unserved), d.workerTimeout, target.Name)
+		fmt.Fprintf(d.cmd.ErrOrStderr(), "warning: %s; replays wait up to %s for one, and count as demand; without an autoscaler, start a worker with %s\n",
+			noWorkerText(target.Unserved), d.workerTimeout, d.workerEnvironment(target.Name))
 	}
 	return nil
+}
+
+// workerEnvironment returns the variables with which a worker serves a build.
+func (d *drain) workerEnvironment(build string) string {
+	if name := d.g.Namespace(); name != "" {
+		return cli.NamespaceVariable + "=" + name + " PAWL_BUILD=" + build
+	}
+	return "PAWL_BUILD=" + build
 }
 
 func noWorkerText(queues []string) string {

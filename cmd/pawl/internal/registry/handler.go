@@ -174,6 +174,7 @@ func newHandlerWebhook(g *cli.Globals) *cobra.Command {
 func newWebhookPut(g *cli.Globals) *cobra.Command {
 	return cli.WithDryRun(&cobra.Command{
 		Use: "put FILE", Short: "Register or replace a webhook",
+		Long:    "Register or replace a webhook. Its path is /webhooks/NAME, or\n/ns/NAMESPACE/webhooks/NAME in a namespace other than default.",
 		Example: "  pawl handler webhook put github.json", Args: cli.WantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			source, err := cli.ReadDocument(cmd, args[0])
@@ -185,6 +186,9 @@ func newWebhookPut(g *cli.Globals) *cobra.Command {
 				res, err := c.Events().PutWebhook(ctx, req)
 				if err != nil {
 					return err
+				}
+				if prefix := cli.NamespacePath(g.Namespace()); prefix != "" {
+					return cli.PrintResult(g, cmd, res, res.Name+" registered at "+prefix+"/webhooks/"+res.Name)
 				}
 				return cli.PrintResult(g, cmd, res, res.Name+" registered")
 			})

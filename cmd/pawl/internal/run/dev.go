@@ -33,8 +33,9 @@ type devFlags struct {
 	example, secure                               bool
 	watch                                         []string
 
-	keys    string                 // the key directory, with --secure
-	command *supervisor.Supervisor // nil without a command
+	keys      string                 // the key directory, with --secure
+	namespace string                 // from --namespace or PAWL_NAMESPACE
+	command   *supervisor.Supervisor // nil without a command
 }
 
 // NewDev returns the command "pawl dev".
@@ -64,11 +65,18 @@ To try a failover, kill the leader in the console or with POST /dev/kill-leader.
 The node restarts with its data after 5 seconds, and the first address stays
 available.
 
+With --namespace or PAWL_NAMESPACE, pawl dev creates that namespace, and runs
+the command and the example in it.
+
 With --secure, the cluster uses TLS, requires a token and encrypts its data. The
 command prints PAWL_ADDR, PAWL_TOKEN and PAWL_CA_FILE, which are all that a
 client needs. With --data, the keys and the token are kept in that directory.`,
 		Example: "  pawl dev\n  pawl dev -- python worker.py\n  pawl dev --example=false\n  pawl dev --data ./pawl-data --nodes 1\n  pawl dev --secure", Args: devArgs,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			// A saved context describes another cluster, so its namespace does not apply.
+			if f.namespace, _, err = cli.NamespaceOf(cmd, cli.Destination{}); err != nil {
+				return err
+			}
 			if f.command, err = devSupervisor(cmd, g, args, f.watch); err != nil {
 				return err
 			}
@@ -171,6 +179,10 @@ func useDev(ctx context.Context, f devFlags, addrs []string, announce func(cli.C
 	if err != nil {
 		return err
 	}
+	if err := createDevNamespace(ctx, f, admin, strings.Join(addrs, ",")); err != nil {
+		return err
+	}
+	admin.Namespace = f.namespace
 	var command sync.WaitGroup
 	defer command.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -335,10 +347,17 @@ func tellDev(cmd *cobra.Command, g *cli.Globals, f devFlags, addrs []string, adm
 		}
 		console = addrs[0] + "/"
 	}
+	manual := console + "docs"
+	if cli.IsOtherNamespace(f.namespace) {
+		console += "ns/" + f.namespace + "/"
+	}
 	if g.JSON() {
-		report := map[string]any{"addresses": addrs, "ready_ms": took.Milliseconds(), "console": console, "manual": console + "docs", "example": f.example}
+		report := map[string]any{"addresses": addrs, "ready_ms": took.Milliseconds(), "console": console, "manual": manual, "example": f.example}
 		if f.secure {
 			report["token"], report["ca_file"], report["keys"] = admin.Token, admin.CAFile, f.keys
+		}
+		if f.namespace != "" {
+			report["namespace"] = f.namespace
 		}
 		_ = cli.PrintJSON(cmd, report) // a closed pipe ends nothing
 		return
@@ -355,14 +374,20 @@ func tellDev(cmd *cobra.Command, g *cli.Globals, f devFlags, addrs []string, adm
 		next += "Pass --example to run an example shop with sample executions.\n"
 	}
 	variables := "PAWL_ADDR=" + strings.Join(addrs, ",")
+	if f.namespace != "" {
+		variables += "\n  " + cli.NamespaceVariable + "=" + f.namespace
+		next = strings.ReplaceAll(next, "  pawl ", "  pawl -n "+f.namespace+" ")
+	}
 	if f.secure {
 		variables += "\n  PAWL_TOKEN=" + admin.Token + "\n  PAWL_CA_FILE=" + cli.ShellWord(admin.CAFile)
-		next = secureDevAdvice + next
+		if next = secureDevAdvice + next; f.namespace != "" {
+			next = strings.Replace(next, "three", "four", 1)
+		}
 	} else if !strings.HasPrefix(g.Address+",", addrs[0]+",") { // by themselves commands would look elsewhere
 		next = strings.ReplaceAll(next, "  pawl ", "  pawl --address "+addrs[0]+" ")
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "%s ready in %s, data in %s\n  %s\n  console  %s\n  manual   %sdocs\n\n%s\n%s\n",
-		cli.Count(len(addrs), "node"), took.Round(time.Millisecond), where, variables, console, console, devContextWarning(cmd, addrs[0])+next, end)
+	fmt.Fprintf(cmd.OutOrStdout(), "%s ready in %s, data in %s\n  %s\n  console  %s\n  manual   %s\n\n%s\n%s\n",
+		cli.Count(len(addrs), "node"), took.Round(time.Millisecond), where, variables, console, manual, devContextWarning(cmd, addrs[0])+next, end)
 }
 
 // devArgs accepts arguments only after "--", so that the flags of the command are never read as Pawl's.
@@ -403,7 +428,10 @@ func devEnvironment(addrs []string, admin cli.Credentials) []string {
 		address, first = "https://"+strings.Join(addrs, ",https://"), "https://"+addrs[0]
 		variables = append(variables, "PAWL_TOKEN="+admin.Token, "PAWL_CA_FILE="+admin.CAFile)
 	}
-	return append(variables, "PAWL_ADDR="+address, "CONDUCTOR_SERVER_URL="+first+"/api")
+	if admin.Namespace != "" {
+		variables = append(variables, cli.NamespaceVariable+"="+admin.Namespace)
+	}
+	return append(variables, "PAWL_ADDR="+address, "CONDUCTOR_SERVER_URL="+first+cli.NamespacePath(admin.Namespace)+"/api")
 }
 
 // devContextWarning returns a warning if the saved context would send other commands to another cluster.

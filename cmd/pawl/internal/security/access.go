@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -177,12 +178,33 @@ func NewWhoAmI(g *cli.Globals) *cobra.Command {
 				cli.PrintFields(cmd.OutOrStdout(), [][2]string{
 					{"subject", cli.InLine(res.Subject)}, {"name", cli.InLine(res.Name)}, {"groups", cli.InLine(strings.Join(res.Groups, ", "))},
 					{"token", res.TokenId}, {"expires", cli.TimeText(res.Expires)}, {"mode", modeText(res.Mode)},
-					{"roles", strings.Join(res.Roles, ", ")}, {"permissions", strings.Join(permissions, "\n")},
+					namespaceField(res), {"roles", strings.Join(res.Roles, ", ")}, {"permissions", strings.Join(permissions, "\n")},
 				})
+				if others := namespacesWithRoles(ctx, c, res); len(others) > 0 {
+					cli.PrintNote(g, cmd, "you have no role in namespace "+res.Namespace+"; pass --namespace with one of: "+strings.Join(others, ", "))
+				}
 				return nil
 			})
 		},
 	}
+}
+
+// namespaceField returns the caller's namespace for PrintFields, which omits the default one.
+func namespaceField(who *apiv1.WhoAmIResponse) [2]string {
+	if !cli.IsOtherNamespace(who.Namespace) {
+		return [2]string{}
+	}
+	return [2]string{"namespace", who.Namespace}
+}
+
+// namespacesWithRoles returns the other namespaces of a caller that has no permission in its current one. The result is
+// only advice, so it is empty after an error.
+func namespacesWithRoles(ctx context.Context, c *pawl.Client, who *apiv1.WhoAmIResponse) []string {
+	if len(who.Permissions) > 0 {
+		return nil
+	}
+	names, _ := cli.RegisteredNames(ctx, c, "namespace")
+	return slices.DeleteFunc(names, func(name string) bool { return name == who.Namespace })
 }
 
 // NewCan returns the command "pawl can".

@@ -45,7 +45,7 @@ func newAccountCreate(g *cli.Globals) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				created := "created account " + req.Name + " with " + rolesText(req.Roles, req.Patterns)
+				created := "created account " + req.Name + " with " + rolesText(req.Roles, req.Patterns) + cli.InNamespace(g.Namespace())
 				if noToken {
 					return cli.PrintResult(g, cmd, res, created)
 				}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -32,7 +33,10 @@ func newAuditList(g *cli.Globals) *cobra.Command {
 		Use: "list", Short: "List audit records, newest first", Aliases: []string{"ls"}, Args: cli.NoArgs,
 		Long: `List audit records, newest first. The filters --subject, --action and --target
 match any part of their field. The JSON output also has each record's token id,
-source address, operation and hashes.`,
+source address, operation and hashes.
+
+The list has the records of the selected namespace. In the namespace default,
+holders of cluster.admin get the records of all namespaces.`,
 		Example: "  pawl audit list --since 10m\n  pawl audit list --chain access --action token. -o json",
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if req.Since, err = parsePastTime("since", since); err != nil {
@@ -100,6 +104,12 @@ func printAuditRecords(g *cli.Globals, cmd *cobra.Command, res *apiv1.ListAuditR
 			target = fmt.Sprintf("%s from %s to %s: %s", cli.Count(int(r.Count), "call"), r.Source, r.Operation, r.Outcome)
 		}
 		rows = append(rows, []string{cli.TimeText(r.Time), r.Chain + ":" + strconv.FormatUint(r.Number, 10), r.Subject, r.Action, target})
+	}
+	if slices.ContainsFunc(res.Records, func(r *apiv1.AuditRecord) bool { return cli.IsOtherNamespace(r.Namespace) }) {
+		rows[0] = slices.Insert(rows[0], 2, "NAMESPACE")
+		for i, r := range res.Records {
+			rows[i+1] = slices.Insert(rows[i+1], 2, r.Namespace)
+		}
 	}
 	err := cli.PrintFitted(cmd.OutOrStdout(), rows, "RECORD")
 	if res.Cursor != "" {

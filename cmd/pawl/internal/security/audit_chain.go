@@ -66,6 +66,8 @@ type ChainCheck struct {
 
 	chain  access.Chain
 	hashes map[uint64]access.Hash // by record number
+	// altered is set by any problem other than missing records.
+	altered bool
 }
 
 func newChainCheck(chain access.Chain) *ChainCheck {
@@ -73,6 +75,12 @@ func newChainCheck(chain access.Chain) *ChainCheck {
 }
 
 func (c *ChainCheck) problemf(format string, args ...any) {
+	c.altered = true
+	c.gapf(format, args...)
+}
+
+// gapf reports missing records. They may have been removed, or be hidden from the reader.
+func (c *ChainCheck) gapf(format string, args ...any) {
 	if c.Head = ""; len(c.Problems) < MaxChainProblems {
 		c.Problems = append(c.Problems, fmt.Sprintf(format, args...))
 	}
@@ -98,7 +106,7 @@ func (c *ChainCheck) add(m *apiv1.AuditRecord) {
 	case c.Last == 0 && m.Number > 1:
 		c.hashes[m.Number-1] = previous // a kept head may name the record just before the oldest one
 	case m.Number > c.Last+1:
-		c.problemf("records %d to %d are missing", c.Last+1, m.Number-1)
+		c.gapf("records %d to %d are missing", c.Last+1, m.Number-1)
 	case previous != c.hashes[c.Last]:
 		c.problemf("record %d does not contain the hash of the preceding record", m.Number)
 	}
@@ -117,9 +125,9 @@ func (c *ChainCheck) Compare(heads ...AuditHead) {
 		switch hash, present := c.hashes[h.Number]; {
 		case h.Chain != c.chain:
 		case h.Number > c.Last:
-			c.problemf("the chain ends at record %d, before the head at record %d", c.Last, h.Number)
+			c.gapf("the chain ends at record %d, before the head at record %d", c.Last, h.Number)
 		case !present:
-			c.problemf("the head at record %d cannot be checked, because that record is not available", h.Number)
+			c.gapf("the head at record %d cannot be checked, because that record is not available", h.Number)
 		case hash != h.Hash:
 			c.problemf("record %d differs from the head, so it or an earlier record has changed", h.Number)
 		}

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
+	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/sdk"
@@ -26,6 +27,9 @@ const (
 	// chainAttempts limits how often a chain is read while the cluster deletes its oldest records.
 	chainAttempts = 3
 )
+
+var errHiddenRecords = cli.Refusalf("permission_denied", "cannot verify the audit log, because its chains cover all namespaces and you cannot read every record; "+
+	"use a token with the permission cluster.admin, or verify the sink's copy with --file")
 
 func newAuditVerify(g *cli.Globals) *cobra.Command {
 	var file string
@@ -40,7 +44,10 @@ outside the cluster, and pass them to --head later. Only a stored head proves
 that nobody has rewritten a whole chain.
 
 The exit code is 1 if a record is changed or missing, or if a chain does not
-contain a head.`,
+contain a head.
+
+The chains cover all namespaces, so the command ignores --namespace. If several
+namespaces have records, it needs the permission cluster.admin.`,
 		Example: "  pawl audit verify > heads.txt\n  pawl audit verify --head \"$(cat heads.txt)\"\n  pawl audit verify --file audit.jsonl",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var heads []AuditHead
@@ -99,6 +106,9 @@ func printChainChecks(g *cli.Globals, cmd *cobra.Command, chains []*ChainCheck) 
 
 // checkClusterAudit verifies all chains of a cluster. The timeout applies to each request.
 func checkClusterAudit(ctx context.Context, g *cli.Globals) (chains []*ChainCheck, err error) {
+	if g.Namespace() != "" { // Only the default namespace lists whole chains.
+		g.Credentials.Namespace = fsm.DefaultNamespaceName
+	}
 	c, err := g.Connect(ctx, cli.DiscardLog)
 	if err != nil {
 		return nil, err
@@ -113,7 +123,24 @@ func checkClusterAudit(ctx context.Context, g *cli.Globals) (chains []*ChainChec
 		}
 		chains = append(chains, check)
 	}
-	return chains, nil
+	return chains, g.WithTimeout(ctx, func(ctx context.Context) error { return checkHiddenRecords(ctx, c, chains) })
+}
+
+// checkHiddenRecords returns an error if the only problems are gaps, and the caller cannot read the records of other
+// namespaces. Such gaps are no evidence of tampering.
+func checkHiddenRecords(ctx context.Context, c *pawl.Client, chains []*ChainCheck) error {
+	if !slices.ContainsFunc(chains, func(c *ChainCheck) bool { return len(c.Problems) > 0 }) ||
+		slices.ContainsFunc(chains, func(c *ChainCheck) bool { return c.altered }) {
+		return nil
+	}
+	if has, err := cli.HasFeature(ctx, c, "namespaces"); !has {
+		return err
+	}
+	res, err := c.Access().Can(ctx, &apiv1.CanRequest{Permission: string(access.ClusterAdmin)})
+	if err != nil || res.Allowed {
+		return err
+	}
+	return errHiddenRecords
 }
 
 // checkClusterChain verifies a chain up to at least its current head. overtaken reports that a problem may
@@ -140,7 +167,7 @@ func checkClusterChain(ctx context.Context, g *cli.Globals, c *pawl.Client, chai
 	}
 	after, err := chainStatus(ctx, g, c, chain)
 	if err == nil && check.First > after.First {
-		check.problemf("records %d to %d are missing", after.First, check.First-1)
+		check.gapf("records %d to %d are missing", after.First, check.First-1)
 	}
 	return check, len(check.Problems) > 0 && after.GetFirst() > before.First, err
 }
@@ -148,6 +175,9 @@ func checkClusterChain(ctx context.Context, g *cli.Globals, c *pawl.Client, chai
 func chainStatus(ctx context.Context, g *cli.Globals, c *pawl.Client, chain access.Chain) (status *apiv1.AuditChain, err error) {
 	err = g.WithTimeout(ctx, func(ctx context.Context) error {
 		res, err := c.Audit().Status(ctx, &apiv1.AuditStatusRequest{})
+		if errors.Is(err, pawl.ErrPermissionDenied) && usesOtherNamespace(ctx, c) {
+			return errHiddenRecords
+		}
 		if err != nil {
 			return err
 		}
@@ -158,6 +188,12 @@ func chainStatus(ctx context.Context, g *cli.Globals, c *pawl.Client, chain acce
 		return fmt.Errorf("the cluster does not report the chain %s", chain)
 	})
 	return status, err
+}
+
+// usesOtherNamespace reports whether the caller has permissions only outside the default namespace.
+func usesOtherNamespace(ctx context.Context, c *pawl.Client) bool {
+	names, _ := cli.RegisteredNames(ctx, c, "namespace") // After an error, the caller reports the original refusal.
+	return len(names) > 0 && !slices.Contains(names, fsm.DefaultNamespaceName)
 }
 
 func checkAuditFile(cmd *cobra.Command, path string) ([]*ChainCheck, error) {

@@ -3,6 +3,7 @@ package security
 import (
 	"cmp"
 	"fmt"
+	"os"
 	"regexp"
 	"strings"
 
@@ -21,8 +22,9 @@ these that is set: --address or --context, PAWL_ADDR, PAWL_CONTEXT, the current
 context. The context "default" always exists and points to ` + cli.DefaultAddress + `.
 
 Contexts are stored in pawl/contexts.yaml in your configuration directory, or in
-the file that PAWL_CONTEXT_FILE names. A context can also hold a token, a CA file
-and a client certificate. Commands do not use them with --address or PAWL_ADDR.`
+the file that PAWL_CONTEXT_FILE names. A context can also hold a namespace, a
+token, a CA file and a client certificate. Commands do not use them with
+--address or PAWL_ADDR.`
 	return c
 }
 
@@ -35,9 +37,9 @@ var (
 func newContextSet(g *cli.Globals) *cobra.Command {
 	return &cobra.Command{
 		Use: "set NAME ADDRESSES", Short: "Create or update a context without switching to it",
-		Long: `The context also stores --token, --token-file, --ca-file, --client-cert-file and
---client-key-file. An empty value removes one. If you add an address, pass the
-token or the client certificate again.`,
+		Long: `The context also stores --namespace, --token, --token-file, --ca-file,
+--client-cert-file and --client-key-file. An empty value removes one. If you add
+an address, pass the token or the client certificate again.`,
 		Example: "  pawl context set prod 10.0.0.1:8080,10.0.0.2:8080,10.0.0.3:8080\n  pawl context set prod 10.0.0.1:8080 --ca-file ca.pem --token-file token", Args: cli.WantArgs(2, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !contextName.MatchString(args[0]) || args[0] == cli.DefaultContext {
@@ -58,7 +60,7 @@ token or the client certificate again.`,
 			if f.Contexts[args[0]], err = f.Contexts[args[0]].Updated(cmd, args[1]); err != nil {
 				return err
 			}
-			return saveContexts(g, cmd, f, "set context "+args[0]+" to "+args[1])
+			return saveContexts(g, cmd, f, "set context "+args[0]+" to "+args[1]+cli.InNamespace(f.Contexts[args[0]].Namespace))
 		},
 	}
 }
@@ -73,6 +75,9 @@ func newContextUse(g *cli.Globals) *cobra.Command {
 			}
 			if d, _ := cli.DestinationOf(cmd); strings.HasPrefix(d.From, "PAWL_") {
 				fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s is set and overrides the current context\n", d.From)
+			}
+			if os.Getenv(cli.NamespaceVariable) != "" && f.Contexts[args[0]].Namespace != "" {
+				fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s is set and overrides the namespace of the context\n", cli.NamespaceVariable)
 			}
 			f.Current = args[0]
 			return saveContexts(g, cmd, f, "make "+args[0]+" the current context")
@@ -137,16 +142,26 @@ func newContextList(g *cli.Globals) *cobra.Command {
 func printContexts(g *cli.Globals, cmd *cobra.Command, f *cli.ContextFile) error {
 	current := cmp.Or(f.Current, cli.DefaultContext)
 	var all []map[string]string
+	hasNamespaces := false
 	for _, name := range f.Names() {
 		address, _ := f.Address(name) // the name comes from the file
 		all = append(all, map[string]string{"name": name, "address": address})
+		if namespace := f.Contexts[name].Namespace; namespace != "" {
+			all[len(all)-1]["namespace"], hasNamespaces = namespace, true
+		}
 	}
 	if g.JSON() {
 		return cli.PrintJSON(cmd, map[string]any{"contexts": all, "current": current, "file": f.Path})
 	}
-	t := cli.NewTable(cmd.OutOrStdout(), "NAME", "CURRENT", "ADDRESS")
+	row := func(name, isCurrent, namespace, address string) []string {
+		if hasNamespaces {
+			return []string{name, isCurrent, cmp.Or(namespace, "-"), address}
+		}
+		return []string{name, isCurrent, address}
+	}
+	t := cli.NewTable(cmd.OutOrStdout(), row("NAME", "CURRENT", "NAMESPACE", "ADDRESS")...)
 	for _, c := range all {
-		t.WideRow(c["name"], cli.YesNo(c["name"] == current), c["address"])
+		t.WideRow(row(c["name"], cli.YesNo(c["name"] == current), c["namespace"], c["address"])...)
 	}
 	return t.Flush()
 }
@@ -162,6 +177,11 @@ func newContextShow(g *cli.Globals) *cobra.Command {
 			line := strings.TrimSpace(d.Address + ", from " + d.From + " " + d.Context)
 			if d.Credential = g.Credentials.String(); d.Credential != "" {
 				line += ", with " + d.Credential
+			}
+			if d.Namespace, d.NamespaceFrom, err = cli.NamespaceOf(cmd, d); err != nil {
+				return err
+			} else if d.Namespace != "" {
+				line += "\nnamespace " + d.Namespace + ", from " + d.NamespaceFrom
 			}
 			return cli.PrintResult(g, cmd, d, line)
 		},

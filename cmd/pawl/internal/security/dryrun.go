@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -53,7 +54,7 @@ func effectOnAccess(ctx context.Context, c *pawl.Client, req proto.Message) (str
 		if err == nil && old == nil {
 			err = cli.Refusalf("not_found", "%s does not have the role %q", r.Subject, r.Role)
 		}
-		return "remove the role " + bindingText(r.Role, old.GetPatterns()) + " from " + r.Subject, err
+		return "remove the role " + bindingText(r.Role, old.GetPatterns()) + " from " + r.Subject + cli.InNamespace(c.Namespace()), err
 	}
 	return "", cli.NoDryRun(req)
 }
@@ -84,7 +85,7 @@ func checkGrantable(ctx context.Context, c *pawl.Client, name string, patterns [
 func wouldGrant(ctx context.Context, c *pawl.Client, b *apiv1.Binding) (string, error) {
 	subject := access.Subject(b.Subject)
 	err := cli.WellFormed(&fsm.PutBinding{Binding: access.Binding{Subject: subject, Role: b.Role, Patterns: b.Patterns}})
-	if name, isAccount := subject.Account(); err == nil && isAccount {
+	if name, isAccount := subject.Account(); err == nil && isAccount && !strings.Contains(name, "/") { // The accounts of other namespaces are not listed.
 		_, err = findAccount(ctx, c, name)
 	}
 	if name, hasProvider := subject.Provider(); err == nil && hasProvider {
@@ -93,7 +94,7 @@ func wouldGrant(ctx context.Context, c *pawl.Client, b *apiv1.Binding) (string, 
 	if err = cmp.Or(err, checkGrantable(ctx, c, b.Role, b.Patterns)); err != nil {
 		return "", err
 	}
-	effect := "grant " + b.Subject + " the role " + bindingText(b.Role, b.Patterns)
+	effect := "grant " + b.Subject + " the role " + bindingText(b.Role, b.Patterns) + cli.InNamespace(c.Namespace())
 	old, err := findBinding(ctx, c, b.Subject, b.Role)
 	if old != nil {
 		effect += ", replacing " + bindingText(old.Role, old.Patterns)

@@ -16,7 +16,8 @@ import (
 const (
 	onlyUsage   = "restrict the role to the queues, definitions or events that match this pattern; repeatable"
 	subjectHelp = `A subject is account:NAME, user:PROVIDER/SUB, group:PROVIDER/NAME or cert:NAME.
-A name without a prefix is an account.`
+A name without a prefix is an account. The role applies only in the selected
+namespace. Write account:NAMESPACE/NAME for an account of another namespace.`
 )
 
 // NewGrant returns the command "pawl grant".
@@ -25,7 +26,7 @@ func NewGrant(g *cli.Globals) *cobra.Command {
 	c := &cobra.Command{
 		Use: "grant ROLE SUBJECT", Short: "Grant a role to a subject",
 		Long:    "Grant a role to a subject. If the subject already has the role, the command\nreplaces its patterns; without --only, the role then applies to all names.\n\n" + subjectHelp,
-		Example: "  pawl grant developer group:sso/payments\n  pawl grant worker mailer --only 'email*' --only sms\n  pawl grant list",
+		Example: "  pawl grant developer group:sso/payments\n  pawl grant developer group:sso/billing --namespace billing\n  pawl grant worker mailer --only 'email*' --only sms\n  pawl grant list",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 && !cmd.Flags().Changed("only") {
 				return cli.ShowCommands(cmd, args)
@@ -43,7 +44,7 @@ func NewGrant(g *cli.Globals) *cobra.Command {
 				for _, w := range res.Warnings {
 					cli.PrintNote(g, cmd, "warning: "+cli.InLine(w))
 				}
-				return accessChanged(g, cmd, res, cli.InLine(b.Subject)+" has the role "+bindingText(b.Role, b.Patterns))
+				return accessChanged(g, cmd, res, cli.InLine(b.Subject)+" has the role "+bindingText(b.Role, b.Patterns)+cli.InNamespace(g.Namespace()))
 			})
 		},
 	}
@@ -99,7 +100,7 @@ func NewUngrant(g *cli.Globals) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return accessChanged(g, cmd, res, cli.InLine(req.Subject+" no longer has the role "+req.Role))
+				return accessChanged(g, cmd, res, cli.InLine(req.Subject+" no longer has the role "+req.Role)+cli.InNamespace(g.Namespace()))
 			})
 		},
 	})

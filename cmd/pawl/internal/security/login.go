@@ -45,7 +45,10 @@ func NewLogin(g *cli.Globals) *cobra.Command {
 
 The address, the CA file and the token are saved in a context, which becomes the
 current one. --context sets its name; the default is the host name. Without an
-address, the command logs in to the current context again.`,
+address, the command logs in to the current context again.
+
+The context also saves --namespace. If you pass none, and have no role in the
+namespace default, it saves a namespace in which you have one.`,
 		Example: "  pawl login https://10.0.0.1:8080 --keys ./keys\n  pawl login https://pawl.example.org\n  pawl login 10.0.0.1:8080 --ca-file ca.pem --with-token < token",
 		RunE:    func(cmd *cobra.Command, args []string) error { return runLogin(g, cmd, args, o) },
 	}
@@ -84,6 +87,9 @@ func runLogin(g *cli.Globals, cmd *cobra.Command, args []string, o *loginOptions
 	}
 	for _, variable := range overridingVariables(name) {
 		cli.PrintNote(g, cmd, "warning: "+variable+" is set and overrides the context")
+	}
+	if variable := os.Getenv(cli.NamespaceVariable); variable != "" && variable != who.Namespace {
+		cli.PrintNote(g, cmd, "warning: "+cli.NamespaceVariable+" is set and overrides the namespace of the context")
 	}
 	return printLogin(g, cmd, who, name, next.Address)
 }
@@ -176,10 +182,7 @@ func verifyLogin(g *cli.Globals, cmd *cobra.Command, c *cli.ClusterContext, keys
 		}
 	}
 	for _, c.CAFile = range caFiles {
-		err = g.WithContext(*c).Call(cmd, func(ctx context.Context, client *pawl.Client) (err error) {
-			who, err = client.Access().WhoAmI(ctx, &apiv1.WhoAmIRequest{})
-			return err
-		})
+		who, err = whoLoggedIn(g, cmd, c)
 		if !errors.Is(err, pawl.ErrTLS) {
 			break
 		}
@@ -190,12 +193,37 @@ func verifyLogin(g *cli.Globals, cmd *cobra.Command, c *cli.ClusterContext, keys
 	return who, err
 }
 
+// whoLoggedIn returns the caller of a context. If the context selects no namespace, and the caller has roles only in
+// other namespaces, it selects the first of them.
+func whoLoggedIn(g *cli.Globals, cmd *cobra.Command, c *cli.ClusterContext) (who *apiv1.WhoAmIResponse, err error) {
+	var others []string
+	login := g.WithContext(*c)
+	login.Credentials.Namespace = c.Namespace
+	err = login.Call(cmd, func(ctx context.Context, client *pawl.Client) (err error) {
+		if who, err = client.Access().WhoAmI(ctx, &apiv1.WhoAmIRequest{}); err == nil && c.Namespace == "" {
+			others = namespacesWithRoles(ctx, client, who)
+		}
+		return err
+	})
+	if len(others) == 0 {
+		return who, err
+	}
+	if c.Namespace = others[0]; len(others) > 1 {
+		cli.PrintNote(g, cmd, "you have roles in the namespaces "+strings.Join(others, ", ")+"; pass --namespace to use one other than "+c.Namespace)
+	}
+	return whoLoggedIn(g, cmd, c)
+}
+
 func printLogin(g *cli.Globals, cmd *cobra.Command, who *apiv1.WhoAmIResponse, name, address string) error {
 	if g.JSON() {
-		return cli.PrintJSON(cmd, map[string]any{
+		report := map[string]any{
 			"context": name, "address": address, "subject": who.Subject, "name": who.Name, "roles": append([]string{}, who.Roles...),
 			"tokenId": who.TokenId, "expires": cli.TimeText(who.Expires),
-		})
+		}
+		if cli.IsOtherNamespace(who.Namespace) {
+			report["namespace"] = who.Namespace
+		}
+		return cli.PrintJSON(cmd, report)
 	}
 	subject := who.Subject
 	if who.Name != "" {
@@ -203,7 +231,7 @@ func printLogin(g *cli.Globals, cmd *cobra.Command, who *apiv1.WhoAmIResponse, n
 	}
 	fmt.Fprintln(cmd.OutOrStdout(), "logged in as "+cli.InLine(subject))
 	cli.PrintFields(cmd.OutOrStdout(), [][2]string{
-		{"roles", cmp.Or(strings.Join(who.Roles, ", "), "none")}, {"expires", cmp.Or(cli.TimeText(who.Expires), "never")}, {"context", name + " (" + address + ")"},
+		namespaceField(who), {"roles", cmp.Or(strings.Join(who.Roles, ", "), "none")}, {"expires", cmp.Or(cli.TimeText(who.Expires), "never")}, {"context", name + " (" + address + ")"},
 	})
 	return nil
 }

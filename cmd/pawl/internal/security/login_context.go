@@ -30,7 +30,12 @@ func loginContext(cmd *cobra.Command, args []string, withKeys bool) (name string
 		return "", old, next, cli.Usagef("context: %q is not allowed; use up to 63 letters, digits, dots, dashes and underscores, and not %q", name, cli.DefaultContext)
 	}
 	if old = f.Contexts[name]; hasAddresses(old, addresses) {
-		next = cli.ClusterContext{CAFile: old.CAFile, ClientCertFile: old.ClientCertFile, ClientKeyFile: old.ClientKeyFile}
+		next = cli.ClusterContext{Namespace: old.Namespace, CAFile: old.CAFile, ClientCertFile: old.ClientCertFile, ClientKeyFile: old.ClientKeyFile}
+	}
+	if cmd.Flag("namespace").Changed {
+		if next.Namespace, _, err = cli.NamespaceOf(cmd, cli.Destination{}); err != nil {
+			return "", old, next, err
+		}
 	}
 	flags := cli.CredentialsFromFlags(cmd)
 	next.CAFile = absolutePath(cmp.Or(flags.CAFile, os.Getenv("PAWL_CA_FILE"), next.CAFile))

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
+	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/internal/platform"
 	"github.com/pawlhq/pawl/internal/syncx"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -48,7 +49,7 @@ name once it is complete, and never changes afterwards.
 The directory records the export's progress. Run the command again, from any
 machine, to continue after an interruption or to export newer executions. You
 may move finished files away. An execution that is retried or rerun gets another
-line after it finishes again.`,
+line after it finishes again. Each namespace needs its own directory.`,
 		Example: "  pawl execution export /archive/pawl\n  pawl execution export /archive/pawl --follow", Args: cli.WantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := g.Connect(cmd.Context(), cli.DiscardLog)
@@ -99,9 +100,10 @@ type export struct {
 // mark is the checkpoint of an export directory. If it names a file, that file is complete and holds
 // everything up to Next, even if it has not been renamed yet.
 type mark struct {
-	Cluster string `json:"cluster"`
-	Next    string `json:"next"`
-	File    string `json:"file,omitempty"`
+	Cluster   string `json:"cluster"`
+	Namespace string `json:"namespace,omitempty"` // empty for the default namespace
+	Next      string `json:"next"`
+	File      string `json:"file,omitempty"`
 }
 
 // openExport locks a directory, and completes any work that was interrupted.
@@ -113,6 +115,17 @@ func openExport(ctx context.Context, c *pawl.Client, dir string) (*export, error
 	if err != nil {
 		return nil, err
 	}
+	namespace := c.Namespace()
+	if namespace == "" && (st.KeyRequired || st.Restricted) { // The caller's account may select one.
+		who, err := c.Access().WhoAmI(ctx, &apiv1.WhoAmIRequest{})
+		if err != nil {
+			return nil, err
+		}
+		namespace = who.Namespace
+	}
+	if !cli.IsOtherNamespace(namespace) {
+		namespace = ""
+	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
@@ -123,24 +136,27 @@ func openExport(ctx context.Context, c *pawl.Client, dir string) (*export, error
 	if x.lock, err = platform.Lock(x.handle); err != nil {
 		return nil, errors.Join(fmt.Errorf("%s: another export is writing to this directory", dir), x.handle.Close())
 	}
-	if err := x.resume(st.ClusterId); err != nil {
+	if err := x.resume(st.ClusterId, namespace); err != nil {
 		return nil, errors.Join(err, x.lock.Close())
 	}
 	return x, nil
 }
 
-func (x *export) resume(cluster string) error {
+func (x *export) resume(cluster, namespace string) error {
 	b, err := os.ReadFile(x.path(ExportMark))
 	if err == nil {
 		err = json.Unmarshal(b, &x.mark)
 	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		x.mark.Cluster = cluster
+		x.mark.Cluster, x.mark.Namespace = cluster, namespace
 	case err != nil:
 		return fmt.Errorf("%s: %w", x.path(ExportMark), err)
 	case x.mark.Cluster != cluster:
 		return cli.Usagef("%s contains executions of cluster %s, but this is cluster %s; choose another directory", x.dir, x.mark.Cluster, cluster)
+	case x.mark.Namespace != namespace:
+		return cli.Usagef("%s contains executions of namespace %s, but this is namespace %s; choose another directory",
+			x.dir, cmp.Or(x.mark.Namespace, fsm.DefaultNamespaceName), cmp.Or(namespace, fsm.DefaultNamespaceName))
 	}
 	x.next = x.mark.Next
 	parts, err := filepath.Glob(x.path("*.jsonl" + ExportPart))
@@ -246,7 +262,7 @@ func (x *export) begin(began time.Time) (err error) {
 func (x *export) finish() error {
 	file, lines := x.file, x.lines
 	x.file, x.lines = nil, 0
-	next := mark{Cluster: x.mark.Cluster, Next: x.next}
+	next := mark{Cluster: x.mark.Cluster, Namespace: x.mark.Namespace, Next: x.next}
 	if file != nil {
 		x.file = file
 		err := errors.Join(x.rewind(), file.Sync(), file.Close())

@@ -43,7 +43,7 @@ func NewMCP(g *cli.Globals) *cobra.Command {
 		Use: "mcp", Short: "Serve the cluster's MCP tools on standard input and output",
 		Long: `Forward Model Context Protocol messages between standard input and output and the
 cluster's /mcp endpoint. Configure this command as a stdio server in an MCP
-client. It uses the same address and credentials as all other commands.
+client. It uses the same address, namespace and credentials as other commands.
 
 If a node is unreachable, the command uses the next address. It never repeats a
 tool call that a node may have received. It exits after its input has ended, and
@@ -195,7 +195,8 @@ func (b *mcpBridge) post(ctx context.Context, to string, req *jsonrpc.Request, b
 	res, err := b.client.Do(r)
 	if err != nil {
 		op, ok := errors.AsType[*net.OpError](err)
-		return nil, ok && op.Op == "dial" || errors.Is(err, pawl.ErrTLS), err
+		unsent, isOfClient := errors.AsType[*pawl.Error](err) // The TLS handshake or the check of the namespace has failed.
+		return nil, ok && op.Op == "dial" || isOfClient && unsent.Definite, err
 	}
 	defer res.Body.Close()
 	text, err := io.ReadAll(io.LimitReader(res.Body, maxBridgedBytes))

@@ -106,13 +106,16 @@ func runWorker(cmd *cobra.Command, g *cli.Globals, f workerFlags) error {
 	if f.inherit {
 		environment = os.Environ()
 	}
+	if g.Namespace() != "" {
+		environment = append(environment, cli.NamespaceVariable+"="+g.Namespace())
+	}
 	w := pawl.NewWorker(c, opts...)
 	for _, t := range f.types {
 		pawl.Handle(w, t, func(ctx context.Context, t *pawl.Task[json.RawMessage]) (json.RawMessage, error) {
 			return RunCommand(ctx, f.command, environment, t)
 		}, pawl.WithConcurrency(f.concurrency))
 	}
-	fmt.Fprintf(cmd.ErrOrStderr(), "working on %s for %s, up to %s per type at a time; press Ctrl-C to stop\n", strings.Join(f.types, ", "), g.Address, cli.Count(f.concurrency, "task"))
+	fmt.Fprintf(cmd.ErrOrStderr(), "working on %s for %s, up to %s per type at a time; press Ctrl-C to stop\n", strings.Join(f.types, ", "), g.Address+cli.InNamespace(g.Namespace()), cli.Count(f.concurrency, "task"))
 	if err := cli.PrintJSONIf(g.JSON(), cmd, map[string]any{"types": f.types, "address": g.Address, "concurrency": f.concurrency}); err != nil {
 		return err
 	}
