@@ -56,6 +56,8 @@ type Run struct {
 	Orders  *orders.Run
 	Clients *workload.Run // Orders or Clients may be nil
 	Worker  *Worker       // the user's worker, if any
+	// Twin, if set, runs workloads of Clients in a second namespace at the same time; see TwinKinds.
+	Twin *workload.Run
 
 	admin *fleet.Account // of the clients
 	// diskImage is held while a copy of a data directory waits to be put back.
@@ -139,7 +141,7 @@ func (r *Run) Evidence(ctx context.Context) (*Evidence, error) {
 	load, stop := context.WithTimeout(ctx, max(r.Duration, r.AllFaultsWithin))
 	defer stop()
 	var parts sync.WaitGroup
-	failed := make(chan error, 5) // one for each part
+	failed := make(chan error, 6) // one for each part
 	part := func(do func() error) {
 		parts.Go(func() {
 			if err := do(); err != nil {
@@ -166,15 +168,7 @@ func (r *Run) Evidence(ctx context.Context) (*Evidence, error) {
 		part(func() error { return r.runOrders(ctx, load, e) })
 	}
 	if r.Clients != nil {
-		r.Clients.Addresses, r.Clients.Healed = r.Fleet.Addresses(), healed
-		capped, uncap := context.WithCancel(ctx)
-		part(func() error { return r.enforceMemoryCap(capped, workload.PressureMemory) })
-		part(func() (err error) {
-			defer uncap()
-			e.Workloads, e.Own = r.Clients.Kinds, r.Clients.Own
-			e.History, err = r.Clients.Drive(ctx, load)
-			return err
-		})
+		r.startClients(ctx, load, healed, e, part)
 	}
 	parts.Wait()
 	close(failed)
@@ -187,6 +181,29 @@ func (r *Run) Evidence(ctx context.Context) (*Evidence, error) {
 	e.Secure, e.Rotations = r.Fleet.Keys != "", int(r.rotations.Load())
 	e.Leaders, e.Faults, e.Seconds = r.leaders, r.struck, time.Since(e.Began).Seconds()
 	return e, err
+}
+
+// startClients starts each part of the run that drives Clients and Twin. The parts add their results to the evidence.
+func (r *Run) startClients(ctx, load context.Context, healed <-chan struct{}, e *Evidence, part func(func() error)) {
+	r.Clients.Addresses, r.Clients.Healed = r.Fleet.Addresses(), healed
+	capped, uncap := context.WithCancel(ctx)
+	part(func() error { return r.enforceMemoryCap(capped, workload.PressureMemory) })
+	part(func() (err error) {
+		defer uncap()
+		e.Workloads, e.Own = r.Clients.Kinds, r.Clients.Own
+		e.History, err = r.Clients.Drive(ctx, load)
+		return err
+	})
+	if r.Twin == nil {
+		return
+	}
+	r.Twin.Addresses, r.Twin.Healed = r.Fleet.Addresses(), healed
+	part(func() (err error) {
+		if e.Twin, err = r.Twin.Drive(ctx, load); err != nil {
+			return fmt.Errorf("namespace %s: %w", twinNamespace, err)
+		}
+		return nil
+	})
 }
 
 // runOrders runs the orders workload and adds its results to the evidence.
@@ -218,6 +235,11 @@ func (r *Run) createAccounts(ctx context.Context) (err error) {
 	if r.Clients != nil {
 		r.Clients.Options, r.Clients.HTTP = r.admin.Options, r.admin.HTTP
 		if r.Clients.Anonymous, err = pawl.NewHTTPClient(r.Fleet.ClientOptions(pawl.WithToken(""))...); err != nil {
+			return err
+		}
+	}
+	if r.Twin != nil {
+		if err := r.createTwin(ctx); err != nil {
 			return err
 		}
 	}
@@ -275,7 +297,7 @@ func (r *Run) omitWorkers() error {
 func (r *Run) strike(ctx, load context.Context) error {
 	plan := schedule{random: rand.New(rand.NewPCG(r.Seed, 0)), faults: r.Faults, leaderOnly: r.LeaderOnly}
 	if r.AllFaultsWithin > 0 && r.Clients != nil { // A fault during the setup of the clients would count without testing them.
-		await(load, func() bool { return r.Clients.Count() > 0 })
+		await(load, func() bool { return r.Clients.Count() > 0 && (r.Twin == nil || r.Twin.Count() > 0) })
 	}
 	began := time.Now()
 	for {

@@ -1,6 +1,6 @@
 # The runs of "make chaos". CHAOS_RUNS=disks selects one. TestMakeChaosRequiresEveryFaultAndWorkload checks their coverage.
 # Runs that are joined with + mostly wait, so they run at the same time.
-CHAOS_SAFETY_RUNS = leases+history volumes processes network disks pressure
+CHAOS_SAFETY_RUNS = leases+history volumes processes network disks pressure namespaces
 CHAOS_RUNS = outage $(CHAOS_SAFETY_RUNS) workers
 # The seed chooses the order, the targets and the overlaps of the faults. Every seed injects every fault, and 0 is a random seed.
 CHAOS_SEED ?= $(patsubst new,0,$(or $(PAWL_SEED),1))
@@ -20,6 +20,8 @@ CHAOS_network = $(CHAOS_LOAD) --nemesis cut,deaf,mute,away,link,flap,reset,slow,
 CHAOS_disks = $(CHAOS_LOAD),history --nemesis disk-slow,disk-hang,disk-fail,disk-full,disk-torn,power,power-all,clock-ahead,clock-behind,clock-drift
 # This run sends a fixed amount of data, so it can outlast its faults. It creates accounts, so it ignores SECURE=0.
 CHAOS_pressure = --secure --patience 1m --leader-only --nemesis kill --workload pressure
+# This run has the same workloads, names and keys in two namespaces. Each has half of the usual load.
+CHAOS_namespaces = $(CHAOS_LOAD) --pace 400ms --twin-namespace --nemesis kill,cut
 # Each of these faults has its own worker, load and check.
 CHAOS_workers = --pace 200ms --patience 15s --nemesis worker-narrow,worker-cpu,worker-freeze --workload keys
 # CI runs this sample instead of all the others.

@@ -34,6 +34,7 @@ type Evidence struct {
 	Workloads []string          `json:"workloads"`
 	Own       *workload.Own     `json:"own,omitempty"`
 	History   *workload.History `json:"history,omitempty"`
+	Twin      *workload.History `json:"twin_history,omitempty"` // see Run.Twin
 }
 
 // Led records when a node was first observed as the new leader.
@@ -75,6 +76,13 @@ func (e *Evidence) promises() (found []workload.Finding, orders *judge.Verdict, 
 			return nil, nil, err
 		}
 		found = append(append(found, more...), e.waits(e.History))
+	}
+	if e.History != nil && e.Twin != nil {
+		more, err := e.twinFindings()
+		if err != nil {
+			return nil, nil, err
+		}
+		found = append(found, more...)
 	}
 	found = append(found, e.trialFindings()...)
 	if e.Memory > 0 && e.Footprint > 0 {
@@ -254,7 +262,7 @@ func (r *Report) conclude() {
 	if r.Secure && r.Rotations == 0 && !slices.Contains(r.Workloads, workload.PressureKind) {
 		r.Why = append(r.Why, "the run ended before the keys were rotated: increase --duration")
 	}
-	if r.History != nil && r.History.Full {
+	if r.History != nil && r.History.Full || r.Twin != nil && r.Twin.Full {
 		r.Why = append(r.Why, "the run had more operations than can be recorded: reduce --duration")
 	}
 	if r.Outcome = Valid; len(r.Why) > 0 {

@@ -45,7 +45,7 @@ type Report struct {
 func (r *Report) MarshalJSON() ([]byte, error) {
 	type plain Report // without this method
 	e := *r.Evidence
-	e.Orders, e.History = nil, nil
+	e.Orders, e.History, e.Twin = nil, nil, nil
 	short := plain(*r)
 	short.Evidence = &e
 	return json.Marshal(short)

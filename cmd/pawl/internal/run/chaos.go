@@ -44,6 +44,7 @@ type chaosFlags struct {
 	footprint   uint32 // MiB
 	swarm       bool
 	secure      bool
+	twin        bool
 	definitions []string
 	input       string
 	worker      string
@@ -142,6 +143,7 @@ Exit codes: 0 if all guarantees held, 8 if one was violated, 9 if the run is inc
 	c.Flags().StringSliceVar(&f.workload, "workload", f.workload, "workloads to run, comma separated, or none")
 	c.Flags().Uint32Var(&f.footprint, "footprint", usualFootprint(), "memory limit per node in `MiB`; 0 means no limit")
 	c.Flags().BoolVar(&f.secure, "secure", false, "use TLS, tokens and encryption at rest, and rotate the cluster key and the CA throughout the run")
+	c.Flags().BoolVar(&f.twin, "twin-namespace", false, "also run the workloads in a second namespace, except orders, history, access and pressure")
 	c.Flags().BoolVar(&f.swarm, "swarm", false, "use the seed to select a random subset of --nemesis and --workload")
 	c.Flags().StringSliceVar(&f.definitions, "definition", nil, "files with your own workflow and its task types")
 	c.Flags().StringVar(&f.input, "input", f.input, "input of that workflow: a JSON object, @FILE, or - for standard input")
@@ -191,6 +193,8 @@ func (f *chaosFlags) check(cmd *cobra.Command) (*workload.Own, error) {
 		return nil, cli.Usagef("workload: %s needs --secure", workload.PressureKind)
 	case !f.secure && slices.Contains(f.workload, workload.AccessKind):
 		return nil, cli.Usagef("workload: %s needs --secure", workload.AccessKind)
+	case f.twin && len(chaos.TwinKinds(f.clientKinds())) == 0:
+		return nil, cli.Usagef("twin-namespace: none of the selected workloads can run in a second namespace")
 	}
 	for i, name := range f.nemesis {
 		f.nemesis[i] = chaos.Canonical(name)
@@ -224,6 +228,11 @@ func (f *chaosFlags) check(cmd *cobra.Command) (*workload.Own, error) {
 		return nil, cli.Usagef("workload: name at least one of %s, or a --definition", strings.Join(workloads(), ", "))
 	}
 	return own, nil
+}
+
+// clientKinds returns the selected workloads that package workload runs.
+func (f *chaosFlags) clientKinds() []string {
+	return slices.DeleteFunc(slices.Clone(f.workload), func(name string) bool { return name == ordersWorkload })
 }
 
 // checkProfile validates the value of a --profile flag.
@@ -322,8 +331,11 @@ func runChaos(cmd *cobra.Command, g *cli.Globals, f chaosFlags, own *workload.Ow
 			Worker: []string{"demo", "worker", "--functions", "--ledger", ledger, "--seed", fmt.Sprint(f.seed)},
 		}
 	}
-	if kinds := slices.DeleteFunc(slices.Clone(f.workload), func(name string) bool { return name == ordersWorkload }); len(kinds) > 0 || own != nil {
+	if kinds := f.clientKinds(); len(kinds) > 0 || own != nil {
 		r.Clients = &workload.Run{Kinds: kinds, Own: own, Seed: f.seed, Pace: f.pace}
+	}
+	if kinds := chaos.TwinKinds(f.clientKinds()); f.twin && len(kinds) > 0 {
+		r.Twin = &workload.Run{Kinds: kinds, Seed: f.seed + 1, Pace: f.pace}
 	}
 	if f.worker != "" {
 		r.Worker = &chaos.Worker{Command: f.worker, Talk: talk}
@@ -388,6 +400,9 @@ func (f *chaosFlags) command() string {
 	}
 	if f.secure {
 		out += " --secure"
+	}
+	if f.twin {
+		out += " --twin-namespace"
 	}
 	if f.swarm {
 		out += " --swarm"
