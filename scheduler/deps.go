@@ -155,8 +155,9 @@ const (
 	tickTimeout = 5 * time.Second
 	// errandPause is the time between two tries of a command that was not taken.
 	errandPause = 250 * time.Millisecond
-	// errandTries bounds these tries: together longer than an election takes.
-	errandTries = 40
+	// errandTries bounds these tries. They last as long as the default response timeout, because a lease that is not
+	// returned blocks its task until then.
+	errandTries = int(time.Hour / errandPause)
 	// errandBatch bounds the commands of one try.
 	errandBatch = 256
 	// reopenPause is the time between two tries to open the journal.

@@ -1,8 +1,6 @@
 package scheduler
 
-import (
-	"github.com/pawlhq/pawl/fsm"
-)
+import "github.com/pawlhq/pawl/fsm"
 
 // hints remembers for granted tasks which queues can become ready when they end.
 // Tasks that nobody saw end, as those of an execution that was terminated, are

@@ -385,9 +385,25 @@ func TestReturnIsTriedAgain(t *testing.T) {
 		if got := len(r.takeTicks()); got != 3 {
 			t.Fatalf("tried %d times, want 3", got)
 		}
-		time.Sleep(time.Hour)
+		time.Sleep(2 * time.Hour)
 		if got := len(r.takeTicks()); got != errandTries-3 {
 			t.Fatalf("tried %d times more, want %d", got, errandTries-3)
+		}
+	})
+}
+
+func TestUndeliveredLeaseIsReturnedAfterALongOutage(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *rig) {
+		r.tickErr = fsm.ErrNoLeader
+		r.s.Deliver(grant(9, 5))
+		time.Sleep(10*time.Minute + time.Millisecond)
+		r.takeTicks()
+		r.mu.Lock()
+		r.tickErr = nil
+		r.mu.Unlock()
+		time.Sleep(time.Minute)
+		if got := r.takeTicks(); len(got) != 1 {
+			t.Fatalf("got %d proposals after the outage, want the return of the lease", len(got))
 		}
 	})
 }
