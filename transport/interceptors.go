@@ -54,7 +54,15 @@ func (e *edge) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 		}
 		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
-		return next(ctx, req)
+		resp, err = next(ctx, req)
+		switch namespace := e.gate.NamespaceToSuggest(ctx); {
+		case namespace == "":
+		case err != nil:
+			err = suggestInError(namespace, err)
+		default:
+			suggestInResponse(namespace, resp.Any())
+		}
+		return resp, err
 	}
 }
 

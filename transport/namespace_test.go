@@ -274,3 +274,21 @@ func streamEnd(s *workStream) error {
 		}
 	}
 }
+
+func TestSuggestedCommandsNameTheirNamespaceIfThereAreSeveral(t *testing.T) {
+	seed.SkipIfShort(t)
+	t.Parallel()
+	c := startSharedCluster(t, 1)
+	const build = `{"name":"shop/v1","functions":[{"name":"pay","version":1,"protocol":2}]}`
+	root := c.root("")
+	root.rpc("BuildService/Register", build).want(200, "`pawl build promote shop/v1`")
+	for name, x := range map[string]caller{"red": c.create("red"), "default": root} {
+		x.rpc("BuildService/Register", build).want(200, "`pawl build promote shop/v1 --namespace "+name+"`")
+		x.try("BuildService/Promote", `{"name":"shop/v2"}`).want(404, "`pawl build list --namespace "+name+"`").without("`pawl build list`")
+	}
+}
+
+func TestRefusalOfAnOperationOnTheClusterNamesTheDefaultNamespace(t *testing.T) {
+	_, red := startNamespace(t)
+	red.try("AccessService/Report", "{}").want(403, "only a role in the namespace default counts")
+}

@@ -27,7 +27,7 @@ func fail(cmd *cobra.Command, err error, args []string) int {
 		p.Next = cli.NextAfterError(failed, err, p)
 	}
 	if p.Exit != cli.ExitUsage { // A usage error names the command that has failed, and suggests none.
-		p.Error = cli.KeepNamespace(cmd, p.Error)
+		p.Error = cli.KeepSelection(cmd, p.Error)
 	}
 	if e, ok := errors.AsType[*work.UnconfirmedError](err); ok {
 		if !cli.AsksForJSON(cmd, args) {

@@ -81,6 +81,16 @@ func TestSuggestionsKeepTheNamespace(t *testing.T) {
 	d.want(0, "top -n billing", "namespace billing")
 }
 
+func TestWarningsKeepTheContextAndTheVariable(t *testing.T) {
+	d := newDesk(t)
+	d.want(0, "namespace create billing")
+	d.want(0, "context set other $node --namespace billing")
+	d.want(cli.ExitNotFound, "build promote shop/v1 --context other", "`pawl --context other build list --namespace billing`")
+	t.Setenv("PAWL_NAMESPACE", "billing")
+	d.want(0, "definition apply waits.yaml")
+	d.want(0, "execution start waits -o json", "pawl execution why --namespace billing ")
+}
+
 func TestServerThatIgnoresNamespacesIsRefused(t *testing.T) {
 	d := newDesk(t)
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: d.node})
@@ -171,7 +181,7 @@ func TestDoctorChecksOneNamespaceAndItsQuota(t *testing.T) {
 	if r := inProcess(t.Context(), "doctor"); !strings.Contains(r.out, "the cluster also has billing") || strings.Contains(r.out, "pause") || strings.Contains(r.out, "quota") {
 		t.Errorf("got %s, want only the name of the other namespace", r.out)
 	}
-	d.want(operate.ExitWarnings, "doctor -n billing", "9 open executions", "pawl -n billing queue resume")
+	d.want(operate.ExitWarnings, "doctor -n billing", "9 open executions", "pawl --namespace billing queue resume")
 	d.want(0, "execution start waits -n billing")
 	d.want(operate.ExitBroken, "doctor -n billing -o json", "new starts are refused", `"namespace":"billing"`)
 	d.want(operate.ExitBroken, "doctor -n biling", "namespace biling does not exist")

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -63,6 +64,9 @@ func (g *Gate) refused(req *Request, err error) error {
 	var kind denialReason
 	if denied, ok := errors.AsType[*access.DeniedError](err); ok {
 		kind, d.Reason = deniedPermission, "missing permission "+string(denied.Permission)
+		if name, _ := selectedName(req); req.Op.Reach == InCluster && name != "" && name != fsm.DefaultNamespaceName {
+			err = fmt.Errorf("%w; this operation concerns the whole cluster, so only a role in the namespace default counts", err)
+		}
 	} else if invalid, ok := errors.AsType[*wire.UnauthenticatedError](err); ok {
 		kind, d.Token = reason(invalid), invalid.Token
 	} else if errors.Is(err, errTooManyFailures) {

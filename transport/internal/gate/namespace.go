@@ -64,6 +64,15 @@ func NamespaceNameOf(ctx context.Context) string {
 	return cmp.Or(RequestOf(ctx).namespaceName, fsm.DefaultNamespaceName)
 }
 
+// NamespaceToSuggest returns the namespace that the commands in a response must name. It returns "" for an operation on
+// the cluster, and if the default namespace is the only one.
+func (g *Gate) NamespaceToSuggest(ctx context.Context) string {
+	if RequestOf(ctx).Op.Reach != InNamespace || len(g.namespaces().Namespaces) < 2 {
+		return ""
+	}
+	return NamespaceNameOf(ctx)
+}
+
 // OnOwnAuthority returns a context for the node's own work in a namespace, such as returning a lease. Its Views are not
 // checked against any caller, so the node must have authorised the work by other means.
 func OnOwnAuthority(ctx context.Context, n fsm.Namespace) context.Context {

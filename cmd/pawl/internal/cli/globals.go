@@ -72,6 +72,7 @@ func (g *Globals) AddFlags(root *cobra.Command) {
 		var invalid error
 		g.Credentials, invalid = credentialsOf(cmd, d)
 		g.destination, g.Address, g.Unaddressed = d, d.Address, cmp.Or(err, invalid)
+		root.SetErr(KeepingSelection(cmd, root.ErrOrStderr()))
 		if s, ok := cmd.OutOrStdout().(*Screen); ok {
 			s.colour = !g.JSON() && wantsColour(s)
 		}

@@ -37,10 +37,14 @@ var plainWord = regexp.MustCompile(`^[\pL\pM\pN_./:,@+=-]+$`)
 func (h *Hints) Add(command string, args ...string) {
 	line := "pawl " + command
 	for _, name := range h.connectionFlags() {
-		if name == "namespace" && strings.HasPrefix(command, "namespace ") {
-			continue
+		if strings.HasSuffix(command, "--help") || command == "dev" {
+			break
 		}
-		if f := h.Cmd.Flag(name); f != nil && f.Changed && !strings.HasSuffix(command, "--help") && command != "dev" {
+		if name == "namespace" {
+			if selected := namespaceToSuggest(h.Cmd); selected != "" && !strings.HasPrefix(command, "namespace ") {
+				line += " --namespace " + selected
+			}
+		} else if f := h.Cmd.Flag(name); f != nil && f.Changed {
 			line += " --" + name + " " + ShellWord(f.Value.String())
 		}
 	}

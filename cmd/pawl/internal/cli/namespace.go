@@ -3,9 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
-	"io"
 	"os"
-	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -68,36 +66,6 @@ func selectedNamespace(cmd *cobra.Command) string {
 	d, _ := DestinationOf(cmd)
 	name, _, _ := NamespaceOf(cmd, d)
 	return name
-}
-
-// scopedCommand matches the start of a command that acts in a namespace, inside a message.
-var scopedCommand = regexp.MustCompile(`\bpawl (account|build|definition|doctor|entity|env|execution|grant|handler|human|integration|` +
-	`listener|policy|queue|retention|schedule|schema|secret|task|token|whoami|worker)\b`)
-
-// KeepNamespace adds the user's --namespace flag to the commands that a message suggests. A namespace from the
-// environment or the current context needs no flag, because it also applies to the next command.
-func KeepNamespace(cmd *cobra.Command, message string) string {
-	flag := cmd.Root().PersistentFlags().Lookup("namespace")
-	if flag == nil || !flag.Changed || fsm.CheckNamespaceName("", flag.Value.String()) != nil {
-		return message
-	}
-	return scopedCommand.ReplaceAllString(message, "pawl -n "+flag.Value.String()+" $1")
-}
-
-// KeepingNamespace returns a writer that applies KeepNamespace to each write. Do not print payloads with it.
-func KeepingNamespace(cmd *cobra.Command, to io.Writer) io.Writer { return suggestionWriter{cmd, to} }
-
-type suggestionWriter struct {
-	cmd *cobra.Command
-	to  io.Writer
-}
-
-// Write implements io.Writer.
-func (w suggestionWriter) Write(p []byte) (int, error) {
-	if _, err := io.WriteString(w.to, KeepNamespace(w.cmd, string(p))); err != nil {
-		return 0, err
-	}
-	return len(p), nil
 }
 
 // IgnoreNamespaceIn makes the commands at these paths, and their child processes, ignore PAWL_NAMESPACE. It is for commands

@@ -47,6 +47,9 @@ func (s *Screen) Write(p []byte) (int, error) {
 
 // Unfiltered returns the writer that a Screen wraps, or w itself if it is not a Screen. Use it only for trusted output.
 func Unfiltered(w io.Writer) io.Writer {
+	if s, ok := w.(suggestionWriter); ok {
+		w = s.to
+	}
 	if s, ok := w.(*Screen); ok {
 		return s.To
 	}

@@ -66,7 +66,7 @@ The exit code is 0 if there are no problems, 10 if there are only warnings, and
 func printDoctorReport(cmd *cobra.Command, g *cli.Globals, r *doctor.Report) error {
 	for _, findings := range [][]doctor.Finding{r.Findings, r.Advice} {
 		for i := range findings {
-			findings[i].Fix = cli.KeepNamespace(cmd, findings[i].Fix)
+			findings[i].Fix = cli.KeepSelection(cmd, findings[i].Fix)
 		}
 	}
 	if g.JSON() {

@@ -55,8 +55,8 @@ APPLICATION/none stands for the workers without a build.`,
 				case len(res.Unreached) > 0:
 					fmt.Fprintln(cmd.ErrOrStderr(), "warning: these nodes did not report their workers: "+strings.Join(res.Unreached, ", "))
 				}
-				err = printBuilds(cli.KeepingNamespace(cmd, cmd.OutOrStdout()), res.Builds)
-				printCanaryWarnings(cli.KeepingNamespace(cmd, cmd.ErrOrStderr()), res.Builds)
+				err = printBuilds(cli.KeepingSelection(cmd, cmd.OutOrStdout()), res.Builds)
+				printCanaryWarnings(cmd.ErrOrStderr(), res.Builds)
 				return err
 			})
 		},
@@ -140,7 +140,7 @@ func printPromotion(g *cli.Globals, cmd *cobra.Command, req *apiv1.PromoteBuildR
 			fmt.Fprintln(cmd.ErrOrStderr(), "warning: "+cli.InLine(warning))
 		}
 	}
-	share := fmt.Sprintf("%d%% of the new executions of %s", req.GetPercent(), res.Build.GetApplication())
+	share := fmt.Sprintf("%d%% of the new executions of %s", req.GetPercent(), res.Build.GetApplication()) + cli.InNamespace(g.Namespace())
 	if req.DryRun {
 		return cli.PrintDryRun(g, cmd, "send "+share+" to "+req.Name)
 	}
@@ -148,7 +148,7 @@ func printPromotion(g *cli.Globals, cmd *cobra.Command, req *apiv1.PromoteBuildR
 	for _, name := range res.Replaced {
 		lines = append(lines, fmt.Sprintf(`keep the workers of %s running until "pawl build wait %[1]s" returns`, name))
 	}
-	return cli.PrintResult(g, cmd, res, cli.KeepNamespace(cmd, strings.Join(lines, "\n")))
+	return cli.PrintResult(g, cmd, res, cli.KeepSelection(cmd, strings.Join(lines, "\n")))
 }
 
 func newBuildDelete(g *cli.Globals) *cobra.Command {

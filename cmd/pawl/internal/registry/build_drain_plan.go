@@ -191,7 +191,7 @@ func (d *drain) printResult(remaining int) error {
 	out := d.cmd.OutOrStdout()
 	fmt.Fprintf(out, "Moved %d of %s.\n", len(d.withStatus(apiv1.DrainItem_MOVED)), cli.Count(len(d.plan.Executions), "execution"))
 	if d.printGroups(out, "Moved to"); remaining == 0 {
-		fmt.Fprintln(out, cli.KeepNamespace(d.cmd, `Stop the old workers when "pawl build wait `+d.plan.Build+`" returns.`))
+		fmt.Fprintln(out, cli.KeepSelection(d.cmd, `Stop the old workers when "pawl build wait `+d.plan.Build+`" returns.`))
 	}
 	return nil
 }
@@ -227,7 +227,7 @@ func (d *drain) printGroups(out io.Writer, move string) {
 			fmt.Fprintf(out, "    and %s; -o json lists every execution\n", cli.Count(more, "more group"))
 		}
 		if section.next != "" {
-			fmt.Fprintln(out, "    "+cli.KeepNamespace(d.cmd, section.next))
+			fmt.Fprintln(out, "    "+cli.KeepSelection(d.cmd, section.next))
 		}
 	}
 	if d.plan.Incomplete {

@@ -81,7 +81,7 @@ func idleSchedule(ctx context.Context, c *pawl.Client, source []byte) string {
 }
 
 func staysPaused(name string) string {
-	return "schedule " + name + " is paused, although its document does not say so; resume it with: pawl schedule resume " + name
+	return "schedule " + name + " is paused, although its document does not say so; resume it with `pawl schedule resume " + name + "`"
 }
 
 func newScheduleGet(g *cli.Globals) *cobra.Command {
@@ -94,7 +94,7 @@ func newScheduleGet(g *cli.Globals) *cobra.Command {
 					return err
 				}
 				if s, _ := def.ParseSchedule([]byte(res.Schedule.Source)); s != nil && res.Schedule.Paused && !s.Paused {
-					fmt.Fprintln(cmd.ErrOrStderr(), "warning: "+cli.KeepNamespace(cmd, staysPaused(s.Name)))
+					fmt.Fprintln(cmd.ErrOrStderr(), "warning: "+staysPaused(s.Name))
 				}
 				return cli.PrintSource(g, cmd, res, res.Schedule.Source)
 			})
@@ -242,7 +242,7 @@ func newScheduleNext(g *cli.Globals) *cobra.Command {
 // warnIfSchedulePaused ignores a failed read, because the run times are valid without the warning.
 func warnIfSchedulePaused(ctx context.Context, cmd *cobra.Command, c *pawl.Client, name string) {
 	if res, _ := c.Schedules().Get(ctx, &apiv1.GetScheduleRequest{Name: name}); res.GetSchedule().GetPaused() {
-		fmt.Fprintf(cli.KeepingNamespace(cmd, cmd.ErrOrStderr()), "warning: %s is paused, so these runs start only after `pawl schedule resume`\n", name)
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s is paused, so these runs start only after `pawl schedule resume`\n", name)
 	}
 }
 

@@ -220,9 +220,9 @@ func printWhy(ctx context.Context, cmd *cobra.Command, c *pawl.Client, id string
 		if r.Ref != "" && r.TaskId != "" {
 			heading += " (task " + r.TaskId + ")"
 		}
-		text := cli.Wrap(cli.InLine(cli.KeepNamespace(cmd, r.Text)), indent, cli.TerminalWidth(out))
+		text := cli.Wrap(cli.InLine(cli.KeepSelection(cmd, r.Text)), indent, cli.TerminalWidth(out))
 		if first, stack, ok := strings.Cut(r.Text, "\n"); ok && r.Kind == fsm.WhyStalled {
-			text = cli.Wrap(cli.InLine(cli.KeepNamespace(cmd, first)), indent, cli.TerminalWidth(out)) + strings.ReplaceAll("\n"+stack, "\n", "\n    ")
+			text = cli.Wrap(cli.InLine(cli.KeepSelection(cmd, first)), indent, cli.TerminalWidth(out)) + strings.ReplaceAll("\n"+stack, "\n", "\n    ")
 		} else if r.Remedy != nil {
 			text = cli.Indent(indent, strings.TrimSpace(remedies.advice(r.Text)))
 		} else if cli.IsForwardOnlyBackoff(r) {

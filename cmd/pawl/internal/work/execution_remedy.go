@@ -122,7 +122,7 @@ func (f remedyFormatter) paragraph(text string) string {
 	if cli.IsBlank(text) {
 		return ""
 	}
-	return cli.Wrap(cli.InLine(cli.KeepNamespace(f.cmd, text)), 0, f.width) + "\n"
+	return cli.Wrap(cli.InLine(cli.KeepSelection(f.cmd, text)), 0, f.width) + "\n"
 }
 
 // command returns an indented command line for the cluster that the user has selected.

@@ -32,7 +32,7 @@ func newQueueList(g *cli.Globals) *cobra.Command {
 				if g.JSON() {
 					return cli.PrintJSON(cmd, res)
 				}
-				return PrintQueues(cli.KeepingNamespace(cmd, cmd.OutOrStdout()), res.Queues, time.Now())
+				return PrintQueues(cli.KeepingSelection(cmd, cmd.OutOrStdout()), res.Queues, time.Now())
 			})
 		},
 	}

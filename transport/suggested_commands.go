@@ -1,0 +1,96 @@
+package transport
+
+import (
+	"errors"
+	"maps"
+	"regexp"
+	"strings"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+)
+
+// Warnings, explanations and errors suggest CLI commands. The reader's shell may select another namespace, which may
+// have objects with the same names. On a cluster with several namespaces, each suggestion therefore names its own.
+
+// commandWithName matches the start of a command that selects its object by name. An execution's id needs no namespace,
+// because a command in another one does not find it.
+const commandWithName = `pawl (?:account|build|definition|entity|execution (?:list|start)|grant|handler|integration|listener|policy|queue|` +
+	`schedule|secret|task|token|worker)\b`
+
+var quotedCommand = regexp.MustCompile("`" + commandWithName + "[^`]*`" + `|"` + commandWithName + `[^"]*"`)
+
+// adviceFields are the fields of responses that the server writes for people. No payload has one of these names.
+var adviceFields = []protoreflect.Name{"warning", "warnings", "notes", "reasons", "plan"}
+
+// adviceTextFields are the fields that hold the text of a structured warning or reason.
+var adviceTextFields = append([]protoreflect.Name{"message", "text"}, adviceFields...)
+
+// suggestIn adds the flag for a namespace to the commands that a text suggests.
+func suggestIn(namespace, text string) string {
+	return quotedCommand.ReplaceAllStringFunc(text, func(quoted string) string {
+		if strings.Contains(quoted, " --namespace ") {
+			return quoted
+		}
+		end := len(quoted) - 1
+		return quoted[:end] + " --namespace " + namespace + quoted[end:]
+	})
+}
+
+// suggestInResponse applies suggestIn to the advice of a response.
+func suggestInResponse(namespace string, response any) {
+	if m, ok := response.(proto.Message); ok {
+		suggestInFields(namespace, m.ProtoReflect(), adviceFields)
+	}
+}
+
+// suggestInFields replaces lists of strings instead of changing them, because they may belong to State.
+func suggestInFields(namespace string, m protoreflect.Message, names []protoreflect.Name) {
+	for _, name := range names {
+		f := m.Descriptor().Fields().ByName(name)
+		if f == nil || f.IsMap() || !m.Has(f) {
+			continue
+		}
+		value := m.Get(f)
+		switch isText := f.Kind() == protoreflect.StringKind; {
+		case isText && f.IsList():
+			texts := m.NewField(f).List()
+			for i := range value.List().Len() {
+				texts.Append(protoreflect.ValueOfString(suggestIn(namespace, value.List().Get(i).String())))
+			}
+			m.Set(f, protoreflect.ValueOfList(texts))
+		case isText:
+			m.Set(f, protoreflect.ValueOfString(suggestIn(namespace, value.String())))
+		case f.Message() != nil && f.IsList():
+			for i := range value.List().Len() {
+				suggestInFields(namespace, value.List().Get(i).Message(), adviceTextFields)
+			}
+		case f.Message() != nil:
+			suggestInFields(namespace, value.Message(), adviceTextFields)
+		}
+	}
+}
+
+// suggestInError applies suggestIn to the message and the details of an error.
+func suggestInError(namespace string, err error) error {
+	old, ok := errors.AsType[*connect.Error](err)
+	if !ok || !quotedCommand.MatchString(old.Message()) {
+		return err
+	}
+	changed := connect.NewError(old.Code(), errors.New(suggestIn(namespace, old.Message())))
+	maps.Copy(changed.Meta(), old.Meta())
+	for _, detail := range old.Details() {
+		value, _ := detail.Value() // A detail that cannot be decoded stays as it is.
+		if d, ok := value.(*apiv1.ErrorDetail); ok {
+			suggestInFields(namespace, d.ProtoReflect(), adviceTextFields)
+			if replacement, err := connect.NewErrorDetail(d); err == nil {
+				detail = replacement
+			}
+		}
+		changed.AddDetail(detail)
+	}
+	return changed
+}
