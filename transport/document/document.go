@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"unicode/utf8"
 
@@ -69,11 +70,14 @@ func JSON(src []byte) ([]byte, error) {
 	return append(append([]byte{'['}, bytes.Join(docs, []byte{','})...), ']'), nil
 }
 
-// looksLikeJSON tells by the first character. A YAML flow mapping begins like JSON
-// and is read as such, and so is a comment of JavaScript, which begins no YAML.
+// flowStyle matches the start of flow-style YAML, up to an unquoted first key. A text with a quoted first key is
+// treated as JSON, because a YAML parser would accept many mistakes in JSON and give them another meaning.
+var flowStyle = regexp.MustCompile(`^([\s\[{]|#.*\n)*[A-Za-z_][\w.-]*:\s`)
+
+// looksLikeJSON reports whether src starts with a bracket and is not flow-style YAML, or starts with a JavaScript comment.
 func looksLikeJSON(src []byte) bool {
 	src = bytes.TrimLeft(src, " \t\r\n")
-	return len(src) > 0 && (src[0] == '{' || src[0] == '[') || comments(src)
+	return len(src) > 0 && (src[0] == '{' || src[0] == '[') && !flowStyle.Match(src) || comments(src)
 }
 
 func comments(src []byte) bool {

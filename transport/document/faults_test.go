@@ -24,6 +24,28 @@ func TestFaultsOfJSONAreToldWithTheirPlace(t *testing.T) {
 	}
 }
 
+func TestFlowStyleYAMLIsRecognizedByItsUnquotedKey(t *testing.T) {
+	for src, want := range map[string]string{
+		"{policy: x, taskTypes: [a], concurrency: 5}": `{"policy":"x","taskTypes":["a"],"concurrency":5}`,
+		"\n[ # two\n  {name: a},\n  {name: b},\n]":    `[{"name":"a"},{"name":"b"}]`,
+		"{name: a}\n---\n{name: b}":                   `[{"name":"a"},{"name":"b"}]`,
+	} {
+		if got, err := JSON([]byte(src)); err != nil || string(got) != want {
+			t.Errorf("%q: got %s, %v, want %s", src, got, err, want)
+		}
+	}
+	for src, want := range map[string]string{
+		"{name: a":            "not YAML",
+		"{name: a, name: b}":  `duplicate key "name"`,
+		"{name:a}":            "not JSON: line 1, column 2",
+		`{"name": "a", b: 1}`: "not JSON: line 1, column 15",
+	} {
+		if got, err := JSON([]byte(src)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %s, %v, want %s", src, got, err, want)
+		}
+	}
+}
+
 func TestYAMLThatCouldMeanTwoThingsIsRefused(t *testing.T) {
 	for value, want := range map[string]string{
 		"01234": "leading zero", "007": "leading zero", "08": "leading zero", "-012": "leading zero", "00.5": "leading zero", "1_000": "its _", "+491701234567": "its +", "0b101": "0b",

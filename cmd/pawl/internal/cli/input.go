@@ -92,9 +92,14 @@ func ReadDocument(cmd *cobra.Command, name string) (string, error) {
 		return "", err
 	}
 	source, err := document.JSON(text)
-	if ext := strings.ToLower(filepath.Ext(name)); err != nil && (ext == ".yaml" || ext == ".yml") && bytes.ContainsAny(bytes.TrimSpace(text)[:1], "{[") {
-		// YAML in flow style looks like broken JSON. The document marker keeps the line numbers.
-		source, err = document.JSON(append([]byte("--- "), text...))
+	if bytes.ContainsAny(bytes.TrimSpace(text)[:1], "{[") {
+		// Flow-style YAML looks like invalid JSON, so the file extension selects the format.
+		switch ext := strings.ToLower(filepath.Ext(name)); {
+		case ext == ".json":
+			source, err = text, document.Check(text)
+		case err != nil && (ext == ".yaml" || ext == ".yml"):
+			source, err = document.JSON(append([]byte("--- "), text...)) // The marker keeps the line numbers.
+		}
 	}
 	if err != nil {
 		return "", &ContentError{FileTitle(name), err}
