@@ -246,6 +246,7 @@ async def waits_forever():
         (lambda: pawl.race(a, 5), "pawl.race takes callables or futures"),
         (lambda: pawl.spawn(waits_forever).result(), "make both def or both async def"),
         (lambda: a.start(), "a function cannot use a client"),
+        (lambda: a.detach(), "call it from a new @pawl.durable function, and detach that function"),
     ],
 )
 def test_mistakes_stall_with_advice(body, reason):

@@ -227,7 +227,10 @@ class Target(Startable[P, T]):
         """In a function, starts an execution that outlives the caller, and returns its id."""
         branch = enter(f"{self.name}.detach")
         if self._kind != CHILD:
-            raise TypeError(f"{self.name} cannot be detached, because it is not a function or a workflow")
+            raise TypeError(
+                f"{self.name} cannot be detached, because it is not a function or a workflow; "
+                "call it from a new @pawl.durable function, and detach that function"
+            )
         if self._undo is not None:
             raise TypeError(f"a detached call of {self.name} cannot have a compensation; wait for the call instead")
         call = self._new_call(branch, args, kwargs)

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from datetime import timedelta
 from decimal import Decimal
 from pathlib import Path
-from typing import assert_type
+from typing import Any, assert_type
 
 import pytest
 from sqlalchemy import Engine, create_engine, event, select, text
@@ -79,6 +79,20 @@ def test_result_of_another_type_rolls_back(engine: Engine) -> None:
     with pytest.raises(pawl.Terminal, match="output"):
         book()
     assert entries(engine) == []
+
+
+def test_direct_call_that_returns_a_row_names_the_fix(tmp_path: Path) -> None:
+    engine = create_engine(f"sqlite:///{tmp_path}/test.db")
+    db = Database(engine)
+    db.install()
+
+    @db.step
+    def read_row(tx: Session) -> Any:
+        return tx.execute(text("SELECT 1 AS cents")).one()
+
+    with pytest.raises(pawl.Terminal, match=r"read_row was rolled back.*dict or a dataclass") as raised:
+        read_row()
+    assert raised.type is pawl.Terminal
 
 
 def test_sqlite_retries_while_busy_and_refuses_autocommit(tmp_path: Path) -> None:

@@ -8,7 +8,7 @@ import uuid
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from pawl._errors import Defect, PayloadError
+from pawl._errors import Defect, PayloadError, Terminal
 from pawl._origin import Origin
 from pawl._payload import explain
 from pawl._targets import Step, step
@@ -55,7 +55,7 @@ def key_of(declared: AnyStep) -> Iterator[str]:
 
 def encode(declared: AnyStep, value: Any) -> str:
     """Returns the JSON of a result. It fails if the cluster or a later attempt would reject the result."""
-    with _checking_output():
+    with _checking_output(declared):
         text = declared._result.encode(value)
         if _nesting(json.loads(text)) > _MAX_NESTING:
             raise PayloadError(f"the JSON is nested deeper than {_MAX_NESTING} levels")
@@ -64,14 +64,17 @@ def encode(declared: AnyStep, value: Any) -> str:
 
 
 def decode(declared: AnyStep, text: str) -> Any:
-    with _checking_output():
+    with _checking_output(declared):
         return declared._result.decode(text)
 
 
 @contextlib.contextmanager
-def _checking_output() -> Iterator[None]:
+def _checking_output(declared: AnyStep) -> Iterator[None]:
     try:
         yield
     except Exception as error:  # A serializer or a validator may raise anything.
         problem = str(error) if isinstance(error, PayloadError) else explain(error)
+        if current_attempt.get() is None:  # Application code has called the step directly, and receives this error.
+            advice = f"{declared.name} was rolled back; return JSON of the declared type, such as a dict or a dataclass"
+            raise Terminal(f"output: {problem}; {advice}", type="Error") from None
         raise _UnusableResult(f"output: {problem}", type="Error") from None
