@@ -286,6 +286,10 @@ export function invoke<Out>(target: Spec, kind: CallKind, input: unknown, closur
   const run = activation(target.name, advice)
   const { was, compensation, key, conflict, delayMillis, refTag } = target
   const strict = target.strictCall ?? run.config.strict
+  if (kind === CallKind.START && target.kind === 'step' && run.reportsForwardOnly) {
+    const remedy = 'call it from a new pawl.durableFn, and detach that function'
+    throw new TypeError(`${target.name} cannot be detached, because it is a step; ${remedy}`)
+  }
   if (compensation && kind === CallKind.START && target.kind !== 'step') {
     throw new TypeError(`${target.name}: a detached call cannot declare a compensation; use pawl.compensate`)
   }

@@ -187,9 +187,12 @@ interface Schemas<I, O> {
   output?: O
 }
 
+/** A declaration whose type has no call signature, as in a variable of the type StepOptions. Its input is unknown. */
+type UntypedDeclaration = Declaration & { call?: undefined }
+
 /** Requires a compensation that accepts the step's input, or has no input. */
 export interface UndoneWith<In> {
-  compensation?: ((input: NoInfer<In>) => unknown) | ((input: void) => unknown)
+  compensation?: ((input: NoInfer<In>) => unknown) | ((input: void) => unknown) | UntypedDeclaration
 }
 
 /** The options whose types depend on the input. */

@@ -53,6 +53,14 @@ test('a broken step fails the test with its stack, and the order continues after
   await assert.rejects(kit.waitForStall(run), /has ended without a stalled call/)
 })
 
+test('detaching a step stalls, and the reason names the remedy', async (t) => {
+  const notify = pawl.step('notify', () => {})
+  const untyped = notify as unknown as pawl.Fn<void, void> // Only JavaScript allows this call.
+  const signup = pawl.durableFn('detaches_step', () => untyped.detach())
+  await serve(t)
+  await assert.rejects(kit.run(signup, undefined), /notify cannot be detached.*new pawl.durableFn, and detach that/)
+})
+
 test('retry skips a step without retries, and resolve decides it', async (t) => {
   const wire = pawl.step('wire', { retries: 0 }, typo)
   const payout = afterCharge('payout', () => wire())

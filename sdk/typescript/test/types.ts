@@ -73,6 +73,12 @@ pawl.step('charge', { compensation: refund }, (order: { cents: number; card: str
 pawl.step('lock', { compensation: tagged }, (name: string) => name)
 // @ts-expect-error The compensation needs another input.
 pawl.step('book', { compensation: refund }, (city: string) => city)
+// @ts-expect-error Call options do not hide the input of the compensation.
+pawl.step('rebook', { compensation: refund.options({}) }, (city: string) => city)
+
+declare const sharedOptions: pawl.StepOptions
+typeOf(pawl.step('shared', sharedOptions, (city: string) => city.length)).is<pawl.Step<string, number>>(true)
+pawl.step('spread', { ...sharedOptions, input: z.string() }, (city) => city.length)
 
 const shipped = pawl.signal<{ id: string }>('shipped')
 const dates = pawl.signal('dates', { schema: dated })
