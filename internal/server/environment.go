@@ -20,8 +20,8 @@ const (
 // with the programs that read them. The names have no prefix.
 var otherVariables = []string{
 	// The CLI and the SDKs
-	"ADDR", "BUILD", "CA_FILE", "CLIENT_CERT_FILE", "CLIENT_KEY_FILE", "CONTEXT", "CONTEXT_FILE", "DISCOVERY", "KEEPALIVE_TIMEOUT",
-	"NAMESPACE", "OUTPUT", "TIMEOUT", "TOKEN_FILE", "UNCHECKED_MODULES", "WAKE_SECRET",
+	"ADDR", "BUILD", "CA_FILE", "CLIENT_CERT_FILE", "CLIENT_KEY_FILE", "CONTEXT", "CONTEXT_FILE", "DISCOVERY", "HEALTH_ADDR",
+	"KEEPALIVE_TIMEOUT", "NAMESPACE", "OUTPUT", "TIMEOUT", "TOKEN_FILE", "UNCHECKED_MODULES", "WAKE_SECRET",
 	// The backup store
 	"S3_ADDRESSING_STYLE", "S3_INSTANCE_ROLE",
 	// The commands that "pawl worker run" starts

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import time
 from collections.abc import AsyncGenerator, Iterable, Iterator, Mapping
 from contextlib import aclosing
 from types import EllipsisType
@@ -27,22 +26,19 @@ from pawl._client.records import (
     time_of,
 )
 from pawl._client.repairs import Repair, resolve_request, retry_request, send_repair
-from pawl._duration import Duration, to_seconds
+from pawl._client.waiter import Waiter
+from pawl._duration import Duration
 from pawl._effects import remaining_effects
-from pawl._errors import ClusterError, ExecutionFailed, PayloadError, cluster_error
+from pawl._errors import ExecutionFailed, PayloadError, cluster_error
 from pawl._payload import Decoder, decoder_of, encode, encode_object, encode_signal, error_details
 from pawl._plans import RepairPlan
 from pawl._threads import log, run_to_end
-from pawl._transport.nodes import Backoff
 from pawl.api.v1 import execution_pb2 as pb
 from pawl.api.v1.stream_pb2 import StreamExecutionRequest
 from pawl.api.v1.task_pb2 import UpdateTaskRequest
 
 T = TypeVar("T")
 Payload = TypeVar("Payload")
-
-_POLL_SECONDS = 30  # Proxies close requests that are silent for a minute.
-_LAST_POLL_SLACK_SECONDS = 1
 
 
 def optional(value: Any) -> str:
@@ -79,11 +75,12 @@ class AsyncExecution(Generic[T]):
 
         Raises:
             ExecutionFailed: The execution has failed, timed out or been terminated.
-            TimeoutError: The timeout has passed. The execution continues.
+            TimeoutError: The timeout has passed. The execution continues. If it is stalled, the message and the
+                attribute `stall_reason` give the reason. Otherwise that attribute is empty.
             PayloadError: The result does not fit its type.
         """
         await self._link.hook(self._link.before_wait, self.id)
-        return self._outcome((await self._wait((), timeout)).execution)
+        return self._outcome((await self._waiter(timeout).until_end(())).execution)
 
     async def wait_for(self, *refs: str, timeout: Duration | None = None) -> TaskInfo | None:
         """Waits until a task with one of the reference names has ended. Returns None if the execution ends first.
@@ -95,7 +92,7 @@ class AsyncExecution(Generic[T]):
         Raises:
             TimeoutError: The timeout has passed.
         """
-        response = await self._wait(refs, timeout)
+        response = await self._waiter(timeout).until_end(refs)
         return TaskInfo._of(response.reached) if response.HasField("reached") else None
 
     @overload
@@ -135,6 +132,30 @@ class AsyncExecution(Generic[T]):
     async def state(self) -> dict[str, Any]:
         """Returns the variables, which a function writes with `pawl.set_state`."""
         return object_of((await self._link.call(pb.GetExecutionRequest(execution_id=self.id))).execution.variables)
+
+    async def wait_for_state(self, name: str, timeout: Duration | None = None) -> Any:
+        """Waits until a state value is set and is not None, and returns it. It returns an existing value at once.
+
+        The wait continues across failovers and `continue_with`, which keeps the state. It can miss a value that the
+        function overwrites soon afterwards.
+
+        Args:
+            name: The name of the value in `pawl.set_state`.
+            timeout: The longest wait, in seconds or as a timedelta. By default, there is no limit.
+
+        Raises:
+            ExecutionFailed: The execution has failed, timed out or been terminated without the value.
+            Conflict: The execution has completed without the value.
+            TimeoutError: The timeout has passed. The error reports a stall, as in `result`.
+        """
+        if not isinstance(name, str):
+            raise TypeError(f"name is {name!r}; use the name of a state value")
+        value, latest = await self._waiter(timeout).until_state(name)
+        if value is not None:
+            return value
+        if latest.status != pb.Execution.COMPLETED:
+            raise self._failure(latest)
+        raise cluster_error("conflict", f"execution {self.id} has completed without the state value {name!r}")
 
     async def tasks(self) -> list[TaskInfo]:
         """Returns every attempt of every task, oldest first."""
@@ -648,40 +669,23 @@ class AsyncExecution(Generic[T]):
         self._position = response.position or self._position
         return response
 
+    def _failure(self, end: pb.Execution | pb.SessionEnded) -> ExecutionFailed:
+        kind, message, data = error_details(end.output)
+        failure = ExecutionFailed(self.id, status_name(end.status), end.reason, kind, data, message)
+        failure.remaining_effects = remaining_effects(end.output)
+        return failure
+
     def _outcome(self, end: pb.Execution | pb.SessionEnded) -> T:
         if end.status != pb.Execution.COMPLETED:
-            kind, message, data = error_details(end.output)
-            failure = ExecutionFailed(self.id, status_name(end.status), end.reason, kind, data, message)
-            failure.remaining_effects = remaining_effects(end.output)
-            raise failure
+            raise self._failure(end)
         try:
             value: T = self._result.decode(end.output)
         except PayloadError as error:
             raise PayloadError(f"output of execution {self.id}: {error}") from None
         return value
 
-    async def _wait(self, refs: tuple[str, ...], timeout: Duration | None) -> pb.WaitExecutionResponse:
-        request = pb.WaitExecutionRequest(execution_id=self.id, at_least=self._position, until_refs=refs)
-        deadline, backoff = None if timeout is None else time.monotonic() + to_seconds(timeout), Backoff(0.005, 1)
-        while True:
-            began = time.monotonic()
-            left = None if deadline is None else max(deadline - began, 0.001)
-            request.timeout_millis = int(1000 * min(left or _POLL_SECONDS, _POLL_SECONDS))
-            try:
-                response: pb.WaitExecutionResponse = await self._link.call(
-                    request, left and left + _LAST_POLL_SLACK_SECONDS
-                )
-                if response.ended or response.HasField("reached"):
-                    return response
-            except ClusterError as error:
-                if not error.temporary:
-                    raise
-            except TimeoutError:
-                pass
-            if deadline is not None and time.monotonic() >= deadline:
-                raise TimeoutError(f"execution {self.id} is still open after the timeout")
-            if time.monotonic() - began < _POLL_SECONDS / 2:  # A node that is shutting down responds at once.
-                await self._link.sleep(backoff.next())
+    def _waiter(self, timeout: Duration | None) -> Waiter:
+        return Waiter(self._link, self.id, self._position, timeout)
 
 
 def warn_of_ignored_input(execution_id: str) -> None:
@@ -731,7 +735,8 @@ class Execution(Generic[T]):
 
         Raises:
             ExecutionFailed: The execution has failed, timed out or been terminated.
-            TimeoutError: The timeout has passed. The execution continues.
+            TimeoutError: The timeout has passed. The execution continues. If it is stalled, the message and the
+                attribute `stall_reason` give the reason. Otherwise that attribute is empty.
             PayloadError: The result does not fit its type.
         """
         return run_to_end(self._async.result(timeout))
@@ -758,6 +763,7 @@ class Execution(Generic[T]):
     wait_for = blocking(AsyncExecution.wait_for)
     info = blocking(AsyncExecution.info)
     state = blocking(AsyncExecution.state)
+    wait_for_state = blocking(AsyncExecution.wait_for_state)
     tasks = blocking(AsyncExecution.tasks)
     record = blocking(AsyncExecution.record)
     why = blocking(AsyncExecution.why)

@@ -116,7 +116,9 @@ class Link:
         elif callback is not None:
             await asyncio.to_thread(callback, *args, asyncio.get_running_loop())
 
-    async def sleep(self, seconds: float) -> None:
+    async def sleep(self, seconds: float, deadline: float | None = None) -> None:
+        """Sleeps at most until the deadline, and raises TimeoutError if it has already passed."""
+        seconds = min(seconds, _seconds_until(deadline) or seconds)
         if self._blocking:
             time.sleep(seconds)
         else:
@@ -144,16 +146,21 @@ class Link:
         await future
         return run
 
-    async def follow(self, request: Callable[[], Message]) -> AsyncGenerator[Any, None]:
-        """Yields the messages of a server stream. After a failure, it continues with a new request on any node."""
+    async def follow(self, request: Callable[[], Message], deadline: float | None = None) -> AsyncGenerator[Any, None]:
+        """Yields the messages of a server stream. After a failure, it continues with a new request on any node.
+
+        It raises TimeoutError when time.monotonic() reaches the deadline.
+        """
         backoff, heard = Backoff(0.02, 2), time.monotonic()
         while True:
             channel = self._connect()[0]
             reader, current, generation = _Reader(channel), request(), self.settings.generation
             try:
-                while messages := await self._on_io_thread(reader.read(current)):
+                limit = _seconds_until(deadline)
+                while messages := await self._on_io_thread(reader.read(current), limit):
                     for message in messages:
                         yield message
+                        limit = _seconds_until(deadline)
                     backoff.reset()
                     heard = time.monotonic()
                     if messages[-1].HasField("go_elsewhere"):
@@ -169,7 +176,7 @@ class Link:
                 channel.complain(heard, error)
             finally:
                 channel.engine.post(reader.close)
-            await self.sleep(backoff.next())
+            await self.sleep(backoff.next(), deadline)
 
     async def _on_io_thread(self, coroutine: Coroutine[Any, Any, T], limit: float | None = None) -> T:
         future: concurrent.futures.Future[T] = engine().submit(coroutine)
@@ -180,6 +187,15 @@ class Link:
                 return await asyncio.wrap_future(future)
         finally:
             future.cancel()
+
+
+def _seconds_until(deadline: float | None) -> float | None:
+    """Returns a positive time, or None without a deadline. It raises TimeoutError if the deadline has passed."""
+    if deadline is None:
+        return None
+    if (seconds := deadline - time.monotonic()) <= 0:
+        raise TimeoutError
+    return seconds
 
 
 def _close(channel: Channel) -> None:

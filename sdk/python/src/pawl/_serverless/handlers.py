@@ -125,6 +125,7 @@ class _WakeEndpoint:
 
     def _new_worker(self, name: str) -> Worker:
         worker = Worker(*self._declarations, name=name, drain_timeout=_DRAIN_SECONDS, **self._options)
+        worker._health_address = ""  # Concurrent invocations cannot share a port.
         worker._samplers = self._samplers  # The invocations share one budget, and do not repeat a warning.
         return worker
 

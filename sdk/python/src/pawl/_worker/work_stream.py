@@ -286,6 +286,19 @@ class WorkStream:
             self._describe_block(request.heartbeat)
         return request.SerializeToString() + reports
 
+    def liveness_problem(self) -> str:
+        """Returns why the worker needs a restart, or "". The result does not depend on the cluster."""
+        seconds = self._seconds_blocked_by_functions() or self.handover.blocked_seconds
+        return f"the worker has been blocked for {seconds:.0f} seconds" if seconds else ""
+
+    def readiness_problem(self) -> str:
+        """Returns why the worker cannot take tasks, or "". A stream opens only after the registration."""
+        if self.leaving:
+            return "the worker is shutting down"
+        if self.stream is None or not self._received:
+            return "the worker is not connected to the cluster"
+        return self.liveness_problem()
+
     def _describe_block(self, heartbeat: Heartbeat) -> None:
         """A blocked event loop stops only the steps that need it. The code that blocks it may wait for other tasks."""
         if seconds := self._seconds_blocked_by_functions():

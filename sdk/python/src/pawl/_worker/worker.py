@@ -30,6 +30,7 @@ from pawl._threads import Mailbox, engine, log, start_loop
 from pawl._transport.channel import Channel
 from pawl._transport.nodes import Backoff
 from pawl._worker.attempt import TaskLogHandler
+from pawl._worker.health import listen, resolve_health_address, serve_health
 from pawl._worker.job import StepCode
 from pawl._worker.middleware import Middleware
 from pawl._worker.registration import Declaration, Registration, bind_methods, collect, expand, resolve_build
@@ -88,8 +89,12 @@ class Worker:
             `attempt().step_domain`, so that the function can run later steps there with `options(domain=...)`.
         build: The worker's build, such as "shop/4f2a", or "" for none. An execution and its steps stay on their build,
             which gets new executions after `pawl build promote`. The default is PAWL_BUILD, except in a test sandbox.
+        health_address: The HOST:PORT or :PORT at which the worker answers HTTP probes, or "" for none. `/readyz` passes
+            while the worker is registered and connected. `/livez` fails only while it is blocked, and never because of
+            the cluster. The default is PAWL_HEALTH_ADDR, except in a test sandbox.
 
     Raises:
+        OSError: Starting the worker raises it if the health address is in use.
         TypeError, ValueError: An option is invalid. Starting the worker raises them for an invalid declaration.
     """
 
@@ -111,6 +116,7 @@ class Worker:
         on_stall: Callable[[Stall], object] | None = None,
         step_domain: str = "",
         build: str | None = None,
+        health_address: str | None = None,
     ) -> None:
         _check_hooks(middleware := tuple(middleware), on_stall)
         if not isinstance(step_domain, str) or ":" in step_domain:
@@ -124,6 +130,7 @@ class Worker:
         self._declarations = declarations
         self._client = client
         self._build = build
+        self._health_address = health_address
         self._name = name[:_MAX_NAME]
         self._drain = to_seconds(drain_timeout)
         self._options = Options(name, domain, concurrency, lease, eager_replay, keep, Resources(resources), middleware)
@@ -219,7 +226,11 @@ class Worker:
         return self._service
 
     def _launch(self, program: Program, channel: Channel) -> Service:
-        return Service(channel, program, self._loop, self._drain)
+        address = self._health_address
+        if Worker._launch_in_sandbox is None:
+            address = resolve_health_address(address)
+        listener = None if address is None or address == "" else listen(address)
+        return Service(channel, program, self._loop, self._drain, listener)
 
     def _stop(self) -> Service | None:
         if self._service is None or self._service.work_stream.engine is not engine():
@@ -251,6 +262,7 @@ class Service:
         program: Program,
         loop: asyncio.AbstractEventLoop | None,
         drain: float,
+        health_listener: socket.socket | None = None,
     ) -> None:
         self.program = program
         self.shared_loop = None if loop is None else Mailbox(loop)  # the application's loop, if steps run on it
@@ -259,6 +271,7 @@ class Service:
         self._serves_inline_steps = any(step.inline for step in program.steps.values())
         self._connect(channel)
         self._drain = drain
+        self._health_listener = health_listener
         self._serving: asyncio.Task[None]
         self._stopping = asyncio.Event()
         self._refused_since = 0.0
@@ -310,13 +323,22 @@ class Service:
 
     async def _run(self) -> None:
         self._serving, stopping = asyncio.ensure_future(self._serve()), asyncio.ensure_future(self._stopping.wait())
+        health: asyncio.Server | None = None
         try:
+            if self._health_listener is not None:
+                checks = {  # restart replaces the work stream.
+                    "/livez": lambda: self.work_stream.liveness_problem(),
+                    "/readyz": lambda: self.work_stream.readiness_problem(),
+                }
+                health = await serve_health(self._health_listener, checks)
             while not stopping.done() and not self._serving.done():  # restart replaces the task.
                 await asyncio.wait([self._serving, stopping], return_when=asyncio.FIRST_COMPLETED)
             if self._serving.done() and not self._serving.cancelled():
                 self._serving.result()
             await self._shut_down()
         finally:
+            if health is not None:
+                health.close()
             self._serving.cancel()
             stopping.cancel()
             self.work_stream.kill()
