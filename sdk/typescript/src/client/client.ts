@@ -25,6 +25,7 @@ import { type ExecutionInfo, executionInfo } from './info.js'
 import { nameList, type ParkedCalls, resolveParked } from './repairs.js'
 import { Schedules } from './schedules.js'
 import { Session, type StartRequest } from './session.js'
+import { withStall } from './stall.js'
 
 /** Options of a {@link Client}. */
 export interface ClientOptions extends ConnectionOptions {
@@ -197,12 +198,14 @@ export class Client {
       if (request.context) await requireFeature(this.connection, 'request_context', options)
       if (request.build) await requireFeature(this.connection, 'builds', options)
       if (request.delayMillis) await requireFeature(this.connection, 'interaction', options)
+      let abortedId = ''
       try {
         const ended = await this.registering(target, options, () =>
-          session.run({ ...request, ...currentTrace() }, options.signal),
+          session.run({ ...request, ...currentTrace() }, options.signal, (id) => (abortedId = id)),
         )
         return resultOf(ended.executionId, ended, formatOf(target))
       } catch (error) {
+        if (abortedId) throw await withStall(this, abortedId, error)
         if (!(error instanceof PawlError && error.code === 'no_streams' && error.definite)) throw error
         this.session = undefined
       }

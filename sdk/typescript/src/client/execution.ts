@@ -15,10 +15,11 @@ import { checkKeys } from '../validation.js'
 import { refuseInFunction } from './api.js'
 import type { Client } from './client.js'
 import { type RemainingCompensation, remainingCompensation, selectionOf } from './compensations.js'
-import { type Change, changes, type Chunk, chunks } from './follow.js'
+import { type Change, changes, type Chunk, chunks, ignoreTemporary, stateVersions } from './follow.js'
 import { type ExecutionInfo, executionInfo, type Status, statusName, type TaskInfo, taskInfo } from './info.js'
 import { encodeResolution, type Remedy, remedyOf, type Resolution } from './remedies.js'
 import { nameList, type RerunOptions, type RestartOptions, type RetryOptions, type UpgradeOptions } from './repairs.js'
+import { withStall } from './stall.js'
 
 /** The duration of one long poll. Proxies close a connection that is silent for a minute. */
 const waitMillis = 30_000
@@ -104,6 +105,8 @@ export class Execution<Out = JsonObject> {
    * Waits until the execution ends, and returns its result.
    *
    * @param options - By default, the wait has no limit. Pass `AbortSignal.timeout(ms)` as `signal` to set one.
+   * @throws `DOMException` with the name `TimeoutError` after that timeout. If the execution is stalled, the message
+   * gives the reason, and the error has the properties `stallReason` and `executionId`.
    * @throws {@link ExecutionFailed} if the execution fails, times out or is terminated.
    * @throws {@link PayloadError} if the result does not match the output schema.
    */
@@ -169,6 +172,32 @@ export class Execution<Out = JsonObject> {
   /** Returns the variables, which a function writes with setState. */
   async state<State = JsonObject>(options?: CallOptions): Promise<State> {
     return (await this.get(options)).variables as State
+  }
+
+  /**
+   * Waits until a state value is set and is not null, and returns it. It returns an existing value at once. The wait
+   * continues across `continueWith`, which keeps the state. It can miss a value that the function overwrites soon
+   * afterwards.
+   *
+   * @param name - The name of the value in `setState`.
+   * @param options - `signal` sets a timeout, whose error reports a stall as in {@link Execution.result}.
+   * @throws {@link ExecutionFailed} if the execution fails, times out or is terminated without the value.
+   * @throws {@link PawlError} with the code `conflict` if the execution completes without the value.
+   */
+  async waitForState<Value = unknown>(name: string, options: CallOptions = {}): Promise<Value> {
+    if (typeof name !== 'string') throw new TypeError('waitForState needs the name of a state value')
+    checkKeys(options, ['signal'])
+    try {
+      for await (const execution of stateVersions(this.client, this.id, this.position, options)) {
+        const { variables, status } = executionInfo(execution)
+        if (Object.hasOwn(variables, name) && variables[name] !== null) return variables[name] as Value
+        if (status === 'COMPLETED') break
+        if (execution.ended) throw new ExecutionFailed(this.id, status, execution.reason, execution.output)
+      }
+    } catch (error) {
+      throw await withStall(this.client, this.id, error)
+    }
+    throw new PawlError('conflict', `execution ${this.id} has completed without the state value '${name}'`)
   }
 
   /** Iterates over all attempts of all tasks, oldest first. */
@@ -514,13 +543,13 @@ export class Execution<Out = JsonObject> {
 
   private async wait(untilRefs: string[], options: CallOptions): Promise<WaitExecutionResponse> {
     const request = { executionId: this.id, atLeast: this.position, timeoutMillis: waitMillis, untilRefs }
-    for (const backoff = new Backoff(5, 1000); ; await pause(backoff.next(), options.signal)) {
-      try {
-        const response = await this.api.wait(request, options)
-        if (response.ended || response.reached) return response
-      } catch (error) {
-        if (!(error instanceof PawlError && error.temporary)) throw error
+    try {
+      for (const backoff = new Backoff(5, 1000); ; await pause(backoff.next(), options.signal)) {
+        const response = await this.api.wait(request, options).catch(ignoreTemporary)
+        if (response?.ended || response?.reached) return response
       }
+    } catch (error) {
+      throw await withStall(this.client, this.id, error)
     }
   }
 }

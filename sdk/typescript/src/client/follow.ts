@@ -1,6 +1,6 @@
 // Server streams that continue across failovers.
 import type { GoElsewhere } from '../gen/common_pb.js'
-import type { WatchExecutionResponse } from '../gen/execution_pb.js'
+import type { ExecutionChange, WatchExecutionResponse } from '../gen/execution_pb.js'
 import { parse } from '../json.js'
 import { Backoff, pause } from '../rpc/backoff.js'
 import type { CallOptions } from '../rpc/connection.js'
@@ -61,6 +61,33 @@ export async function* changes(client: Client, executionId: string, atLeast: str
     atLeast = message.position || atLeast
     yield* news(message, seen)
   }
+}
+
+/** Yields the execution now, and whenever its state may have changed. A watch does not carry the values. */
+export async function* stateVersions(client: Client, executionId: string, atLeast: string, options: CallOptions) {
+  const read = async () => {
+    for (const backoff = new Backoff(); ; await pause(backoff.next(), options.signal)) {
+      const response = await client.api.executions.get({ executionId }, options).catch(ignoreTemporary)
+      if (response?.execution) return response.execution
+    }
+  }
+  const first = await read()
+  yield first
+  // The steps of a function are skipped, so that a large batch does not cause a read for each result.
+  const mayChangeState = ({ taskId, kind, ref }: ExecutionChange) =>
+    !taskId || (kind === 'task_completed' && (!first.function || ref.startsWith('state')))
+  const open = () => client.api.executions.watch({ executionId, atLeast }, options)
+  for (;;) {
+    for await (const { ended, execution, changes } of reconnecting(client, open, options)) {
+      if (ended || execution || changes.some(mayChangeState)) yield await read()
+    }
+    // The caller is still waiting, so a repair has reopened the execution after the end of the watch.
+  }
+}
+
+/** Throws an error again, unless the same request may succeed later. */
+export function ignoreTemporary(error: unknown): undefined {
+  if (!(error instanceof PawlError && error.temporary)) throw error
 }
 
 /** Yields the changes in a message. seen holds the last status of each task, and of the execution under "". */

@@ -43,12 +43,22 @@ export class Session {
     private readonly onIgnoredInput: (executionId: string) => void,
   ) {}
 
-  /** Resolves when the execution has ended. It rejects with no_streams if the path does not support HTTP/2. */
-  run(start: StartRequest, signal: AbortSignal | undefined): Promise<SessionEnded> {
+  /**
+   * Resolves when the execution has ended. It rejects with no_streams if the path does not support HTTP/2. When the
+   * signal is aborted, onAbort receives the execution id, which is empty if the start has no response yet.
+   */
+  run(
+    start: StartRequest,
+    signal: AbortSignal | undefined,
+    onAbort?: (executionId: string) => void,
+  ): Promise<SessionEnded> {
     return new Promise((resolve, reject) => {
       signal?.throwIfAborted()
       const call = ++this.lastCall
-      const abort = () => settle(undefined, signal?.reason)
+      const abort = () => {
+        onAbort?.(this.calls.get(call)?.executionId ?? '')
+        settle(undefined, signal?.reason)
+      }
       const settle = (result: SessionEnded | undefined, error?: unknown) => {
         this.calls.delete(call)
         signal?.removeEventListener('abort', abort)

@@ -49,7 +49,8 @@ export class Invocation {
   /** Returns the worker's progress once no step is running. It ends the process if a step does not stop. */
   async run(options: WorkerOptions, disconnected: () => boolean): Promise<number> {
     // The invocation decides when to interrupt steps, so the worker's own timeout must never pass.
-    const worker = new Worker({ ...options, drainTimeout: '20 days' })
+    // Concurrent invocations cannot share a port, so the worker has no health endpoint.
+    const worker = new Worker({ ...options, drainTimeout: '20 days', healthAddress: '' })
     const markEnded = () => (this.ended = true)
     void worker.stopped.then(markEnded, markEnded)
     void worker.ready.then(() => (this.connected = true))

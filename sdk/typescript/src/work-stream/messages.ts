@@ -243,6 +243,8 @@ export type WorkStreamEvent =
   | { type: 'late'; handle: number }
   /** The functions are registered, and the stream is open. */
   | { type: 'ready' }
+  /** A node has responded on a new stream, or the stream has ended. */
+  | { type: 'connection'; connected: boolean }
   /** The id of the cluster that dispatches the tasks. */
   | { type: 'cluster'; id: string }
   /** The total time that a test cluster has skipped. */

@@ -85,7 +85,9 @@ async function serve(): Promise<PawlError | undefined> {
     stream.end()
     timer ??= setTimeout(() => stream.abort(), closeMillis)
   }
+  let connected = false
   const receive = (message: WorkResponse) => {
+    if (!connected) post([{ type: 'connection', connected: (connected = true) }])
     workStream.receive(message)
     if (message.goElsewhere) workStream.closeStream()
   }
@@ -96,6 +98,7 @@ async function serve(): Promise<PawlError | undefined> {
   workStream.attach({ send: stream.send, congested: stream.congested, close })
   const error = await stream.ended
   workStream.drained.removeEventListener('abort', close)
+  post([{ type: 'connection', connected: false }])
   workStream.streamEnded()
   clearTimeout(timer)
   return error

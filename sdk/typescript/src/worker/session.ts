@@ -20,6 +20,8 @@ export class WorkerSession {
   readonly dispatcher: Dispatcher
   /** Resolves when the stream is open, or when the session is closed. */
   readonly ready: Promise<void>
+  /** The worker is registered, and a node has responded on the current stream. */
+  connected = false
   private readonly thread: Thread
   private markReady!: () => void
   private closed = false
@@ -39,6 +41,7 @@ export class WorkerSession {
         if (this.closed) return
         if (event.type === 'cluster') connection.cluster = event.id
         else if (event.type === 'ready') this.markReady()
+        else if (event.type === 'connection') this.connected = event.connected
         else if (event.type === 'stopped') ended(event.error && new PawlError(event.error.code, event.error.message))
         else this.dispatcher.handle(event)
       }

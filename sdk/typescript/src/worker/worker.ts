@@ -14,6 +14,7 @@ import { warnOfClosedTools } from '../tool.js'
 import type { WorkStreamConfig } from '../work-stream/messages.js'
 import { type Dispatcher, type DispatcherOptions, maxLeases, type TestHooks } from './dispatcher.js'
 import type { Stall } from './function-run.js'
+import { resolveHealthAddress, serveHealth } from './health.js'
 import type { Middleware } from './middleware.js'
 import { WorkerSession } from './session.js'
 
@@ -40,6 +41,12 @@ export interface WorkerOptions extends ConnectionOptions {
    * build, which gets new executions after `pawl build promote`. The default is `PAWL_BUILD`, except in a test kit.
    */
   build?: string
+  /**
+   * The `HOST:PORT` or `:PORT` at which the worker answers HTTP probes, or an empty string for none. `/readyz` passes
+   * while the worker is registered and connected. `/livez` times out while the event loop is blocked, and never fails
+   * because of the cluster. The default is `PAWL_HEALTH_ADDR`, except in a test kit.
+   */
+  healthAddress?: string
   /** How long running steps may take after a shutdown has begun. The default is 10 seconds. */
   drainTimeout?: Duration
   /**
@@ -94,11 +101,14 @@ export class Worker {
     if (!ownedByKit) this.catalog.checkMethods(this.options.resources)
     this.sandbox = findSandbox(options.address)
     const build = resolveBuild(options, Boolean(ownedByKit || this.sandbox))
+    const healthAddress = resolveHealthAddress(options.healthAddress, Boolean(ownedByKit || this.sandbox))
     this.config = workStreamConfig({ ...options, build }, this.catalog, this.sandbox?.triggers ?? true)
     warnOfClosedTools(this.catalog.toolsClosedByDefault, this.options.logger)
     if (!this.sandbox) warnOfSources(this.catalog.functions, this.options.logger) // A kit observes the running code.
     this.session = this.startSession()
     this.ready = this.connected()
+    const failed = (error: Error) => this.finish(error)
+    const health = healthAddress && serveHealth(healthAddress, () => this.readinessProblem(), failed)
 
     const stop = () => void this.stop().catch(() => {}) // The owner gets the error from stopped.
     this.stopped = new Promise((resolve, reject) => {
@@ -107,6 +117,7 @@ export class Worker {
         this.ended = true
         for (const timer of this.timers) clearTimeout(timer)
         signal?.removeEventListener('abort', stop)
+        health?.close().closeAllConnections()
         void this.session.close().then(() => (error ? reject(error) : resolve()))
       }
     })
@@ -145,6 +156,11 @@ export class Worker {
   /** @internal Waits until the current session is ready, even if it is replaced meanwhile. */
   async connected(): Promise<void> {
     for (let session; session !== this.session;) await (session = this.session).ready
+  }
+
+  private readinessProblem(): string {
+    if (this.timers.length > 0) return 'the worker is shutting down'
+    return this.session.connected ? '' : 'the worker is not connected to the cluster'
   }
 
   private startSession(): WorkerSession {
