@@ -1,6 +1,7 @@
 package pawl
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -204,10 +205,16 @@ func (d Definition[In, Out]) Execution(c *Client, id string) *Execution[Out] {
 
 // Wait waits for the execution to end and returns its output, or an *ExecutionError if it did not
 // complete. It continues across leader changes until ctx ends. It returns ErrNotFound if the execution
-// does not exist, and ErrWrongCluster if its cluster has been replaced.
+// does not exist, and ErrWrongCluster if its cluster has been replaced. If ctx reaches its deadline while
+// the execution is stalled, the error also wraps a *StalledError with the reason.
 func (e *Execution[Out]) Wait(ctx context.Context) (Out, error) {
+	return e.waitForResult(ctx, stallCheckTime(ctx), nil)
+}
+
+// waitForResult implements Wait. The arguments are those of until.
+func (e *Execution[Out]) waitForResult(ctx context.Context, stallCheck time.Time, latest *apiv1.Execution) (Out, error) {
 	var out Out
-	resp, err := e.until(ctx, nil)
+	resp, err := e.until(ctx, nil, stallCheck, latest)
 	if err != nil {
 		return out, fmt.Errorf("wait for execution %s: %w", e.ID, err)
 	}
@@ -241,7 +248,7 @@ type Reached struct {
 // and returns the first such task. It returns nil if the execution ends first. In a loop, a name
 // matches every iteration. It continues across leader changes until ctx ends.
 func (e *Execution[Out]) WaitFor(ctx context.Context, refs ...string) (*Reached, error) {
-	resp, err := e.until(ctx, refs)
+	resp, err := e.until(ctx, refs, stallCheckTime(ctx), nil)
 	if err != nil {
 		return nil, fmt.Errorf("wait for %s of execution %s: %w", strings.Join(refs, ", "), e.ID, err)
 	}
@@ -252,29 +259,30 @@ func (e *Execution[Out]) WaitFor(ctx context.Context, refs ...string) (*Reached,
 	return &Reached{ID: t.Id, Ref: t.Ref, Status: t.Status.String(), Output: []byte(t.Output), Reason: t.Reason}, nil
 }
 
-// until waits for the end, or for a task of these names.
-func (e *Execution[Out]) until(ctx context.Context, refs []string) (*apiv1.WaitExecutionResponse, error) {
+// until waits for the end, or for a task of these names. One long poll ends at stallCheck, so that the error can
+// report a stall. latest is the execution as the caller saw it last, or nil.
+func (e *Execution[Out]) until(ctx context.Context, refs []string, stallCheck time.Time, latest *apiv1.Execution) (*apiv1.WaitExecutionResponse, error) {
 	ctx = e.generation.bind(ctx)
-	req := &apiv1.WaitExecutionRequest{
-		ExecutionId: e.ID, AtLeast: string(e.since()), TimeoutMillis: int32(waitTime / time.Millisecond), UntilRefs: refs,
-	}
+	req := &apiv1.WaitExecutionRequest{ExecutionId: e.ID, AtLeast: string(e.since()), UntilRefs: refs}
 	pause := backoff{first: pauseFirst, most: pauseMost}
 	for {
-		began := time.Now()
+		began, poll := time.Now(), longPollTime(stallCheck)
+		req.TimeoutMillis = int32(poll / time.Millisecond) //nolint:gosec // at most waitTime
 		resp, err := e.client.executions.Wait(ctx, req)
 		if err == nil && (resp.Ended || resp.Reached != nil) {
 			return resp, nil
 		}
 		if err != nil && (ctx.Err() != nil || !errors.Is(err, ErrUnavailable)) {
-			return nil, err
+			return nil, withStall(ctx, err, latest)
 		}
-		if time.Since(began) > waitTime/2 {
+		latest = cmp.Or(resp.GetExecution(), latest)
+		if time.Since(began) > poll/2 {
 			pause.reset()
 			continue
 		}
 		// A node that is about to stop answers at once.
 		if err := sleep(ctx, pause.next(0)); err != nil {
-			return nil, err
+			return nil, withStall(ctx, err, latest)
 		}
 	}
 }

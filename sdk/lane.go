@@ -53,6 +53,7 @@ type lane struct {
 	sharedSteps, otherFunctions []string // as in Hello
 
 	skippedMillis atomic.Int64 // the time that a test cluster has skipped
+	connected     atomic.Bool  // a node has responded on the current stream
 
 	wake chan struct{} // there is something to send, or nothing is left to do
 
@@ -551,11 +552,13 @@ func (s *workStream) close() error {
 
 func (s *workStream) receive() error {
 	l, leaving := s.lane, false
+	defer l.connected.Store(false)
 	for {
 		msg, err := s.conn.Receive()
 		if err != nil {
 			return err
 		}
+		l.connected.Store(true)
 		l.worker.invocation.noteResponse(l)
 		l.skippedMillis.Store(msg.SkippedMillis)
 		for _, res := range msg.Results {

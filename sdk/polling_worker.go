@@ -54,10 +54,9 @@ func (w *pollingWorker) poll(queues []string) {
 			s.cancel(err)
 			return
 		}
-		if len(resp.Tasks) > 0 {
-			w.credit.Add(-int32(len(resp.Tasks))) //nolint:gosec // at most maxPollCount
-			s.respond(&apiv1.WorkResponse{Tasks: resp.Tasks})
-		}
+		w.credit.Add(-int32(len(resp.Tasks))) //nolint:gosec // at most maxPollCount
+		// The readiness probe needs an empty response too, because it shows that the worker is connected.
+		s.respond(&apiv1.WorkResponse{Tasks: resp.Tasks})
 	}
 }
 

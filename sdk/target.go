@@ -114,8 +114,10 @@ func (t Target[In, Out]) Run(ctx context.Context, c *Client, in In, opts ...Star
 	if err != nil {
 		return out, fmt.Errorf("run %s: %w", t.name, err)
 	}
+	stallCheck := stallCheckTime(ctx)
 	resp, err := startOrRegister(ctx, c, t.code, func() (*apiv1.StartAndWaitResponse, error) {
-		return c.executions.StartAndWait(ctx, &apiv1.StartAndWaitRequest{Start: req, TimeoutMillis: int32(waitTime / time.Millisecond)})
+		millis := int32(longPollTime(stallCheck) / time.Millisecond) //nolint:gosec // at most waitTime
+		return c.executions.StartAndWait(ctx, &apiv1.StartAndWaitRequest{Start: req, TimeoutMillis: millis})
 	})
 	c.warnOfIgnoredInput(resp.GetDifferentInput(), resp.GetExecutionId())
 	if err != nil {
@@ -125,7 +127,7 @@ func (t Target[In, Out]) Run(ctx context.Context, c *Client, in In, opts ...Star
 	if resp.Ended && resp.Execution != nil {
 		return e.result(resp.Execution)
 	}
-	return e.Wait(ctx)
+	return e.waitForResult(ctx, stallCheck, resp.Execution)
 }
 
 // Find returns the newest call with an idempotency key, even if it is archived. It returns ErrNotFound if there is none.

@@ -111,7 +111,7 @@ func (h *wakeHandler) invoke(ctx context.Context, id string, req wakeRequest) (p
 		}
 		return 0, err
 	}
-	w := &Worker{client: t.client, options: t.options, handlers: t.handlers, invocation: in}
+	w := &Worker{client: t.client, options: t.options, health: new(health), handlers: t.handlers, invocation: in}
 	w.options.name, w.options.drain = id, invocationDrainTime
 	err = in.run(ctx, w)
 	return in.progress.Load(), err

@@ -49,6 +49,7 @@ type Worker struct {
 	client  *Client
 	options workerOptions
 	killed  atomic.Bool
+	health  *health
 
 	invocation *invocation // set for the copy that serves one wake request
 
@@ -72,6 +73,8 @@ type workerOptions struct {
 	concurrency int
 	drain       time.Duration
 	hook        func(Completion)
+
+	healthAddress *string // nil: PAWL_HEALTH_ADDR applies
 
 	resources  resources
 	middleware []Middleware
@@ -247,7 +250,7 @@ func NewWorker(c *Client, opts ...WorkerOption) *Worker {
 	if err != nil {
 		host = "worker" // the name is for people
 	}
-	w := &Worker{client: c, handlers: make(map[string]*handler)}
+	w := &Worker{client: c, health: new(health), handlers: make(map[string]*handler)}
 	w.options = workerOptions{
 		name: fmt.Sprintf("%s/%d", host, os.Getpid()), concurrency: defaultConcurrency, drain: defaultDrainTime,
 		lease: defaultLeaseTime,
@@ -332,9 +335,17 @@ func (w *Worker) Run(ctx context.Context) error {
 		return fmt.Errorf("run worker: %w", err)
 	}
 	kit, err := w.findKit(ctx)
+	if err != nil {
+		return fmt.Errorf("run worker: %w", err)
+	}
+	stopHealth, err := w.serveHealth(kit != nil)
+	if err != nil {
+		return fmt.Errorf("run worker: %w", err)
+	}
+	defer stopHealth()
 	if kit != nil {
 		err = w.runInKit(ctx, kit)
-	} else if err == nil {
+	} else {
 		w.options.useBuildFromEnvironment()
 		err = w.serve(ctx)
 	}
@@ -399,6 +410,7 @@ func (w *Worker) serveGeneration(ctx context.Context, g generation, handlers map
 	if err == nil && w.settings.Registered != nil {
 		w.settings.Registered()
 	}
+	w.health.lanes.Store(&lanes)
 	errs := make([]error, len(lanes))
 	var all sync.WaitGroup
 	for i, l := range lanes {

@@ -36,7 +36,7 @@ func (w *Worker) runInKit(ctx context.Context, kit testhook.Kit) error {
 	return kit.RunWorker(ctx, testhook.Worker{Queues: queues, Functions: w.functionBodies(), Run: func(ctx context.Context, s testhook.Settings) error {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		clone := &Worker{client: w.client, options: w.options, handlers: w.handlers, stop: cancel, kit: kit, settings: s}
+		clone := &Worker{client: w.client, options: w.options, health: w.health, handlers: w.handlers, stop: cancel, kit: kit, settings: s}
 		if s.Options != nil {
 			for _, opt := range s.Options(clone.Kill).([]WorkerOption) {
 				opt.applyWorker(&clone.options)
