@@ -98,7 +98,6 @@ var redirects = map[string]string{
 	"/docs/from-conductor#configuration":           "/docs/from-conductor#feature-comparison",
 	"/docs/versions#retrying-now":                  "/docs/repair#retrying-now",
 
-	"/docs/recipes#serverless-platforms":       "/docs/serverless",
 	"/docs/python#clients":                     "/docs/clients?language=Python",
 	"/docs/python#errors":                      "/docs/compensation?language=Python#errors",
 	"/docs/python#exploring-faults":            "/docs/testing?language=Python#exploring-faults",
@@ -176,11 +175,17 @@ var redirects = map[string]string{
 	"/docs/console#parked-and-uncertain-calls": "/docs/repair#in-the-console",
 	"/docs/console#repair-plans":               "/docs/repair#in-the-console",
 	"/docs/draining":                           "/docs/builds#draining-a-build",
-	"/docs/draining#repair-on-another-build":   "/docs/builds#repair-on-another-build",
-	"/docs/draining#scripts":                   "/docs/builds#draining-in-a-script",
-	"/docs/draining#which-executions-move":     "/docs/builds#which-executions-move",
+	"/docs/builds#scripts":                     "/docs/builds#draining-in-a-script",
 	"/docs/python#branches-and-retries":        "/docs/classic#writing-code-that-can-be-retried",
 	"/docs/steps#parking":                      "/docs/classic#parking",
+
+	"/docs/from-temporal#porting-a-patch": "/docs/changing-code#adding-a-step",
+
+	// Browsers keep the anchor when they follow a redirect, so the target page needs the anchors of the old page.
+	"/docs/recipes": "/docs/from-temporal",
+	"/docs/from-temporal#large-or-confidential-payloads": "/docs/payload-encryption",
+	"/docs/from-temporal#other-agent-frameworks":         "/docs/agents#other-agent-frameworks",
+	"/docs/from-temporal#serverless-platforms":           "/docs/serverless",
 
 	"/docs/#debug-and-repair":           "/docs/#debug",
 	"/docs/#payments-and-other-effects": "/docs/idempotency",
