@@ -18,7 +18,7 @@ const healthRequestTime = 5 * time.Second
 // WithHealthAddress makes the worker answer HTTP probes at HOST:PORT or :PORT while it runs. /readyz passes while the
 // worker is registered and connected, and is not shutting down. /livez passes while the worker responds, even during
 // a cluster outage. The empty string turns the probes off. The default is PAWL_HEALTH_ADDR, except in a test kit.
-// Run returns an error if the address is invalid or in use.
+// Run returns an error if the address is invalid or in use. Serverless handlers ignore the option.
 func WithHealthAddress(address string) WorkerOption {
 	return workerOption(func(o *workerOptions) { o.healthAddress = &address })
 }

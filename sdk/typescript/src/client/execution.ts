@@ -106,7 +106,7 @@ export class Execution<Out = JsonObject> {
    *
    * @param options - By default, the wait has no limit. Pass `AbortSignal.timeout(ms)` as `signal` to set one.
    * @throws `DOMException` with the name `TimeoutError` after that timeout. If the execution is stalled, the message
-   * gives the reason, and the error has the properties `stallReason` and `executionId`.
+   * gives the reason, and the error has the properties stallReason and executionId.
    * @throws {@link ExecutionFailed} if the execution fails, times out or is terminated.
    * @throws {@link PayloadError} if the result does not match the output schema.
    */

@@ -44,7 +44,7 @@ export interface WorkerOptions extends ConnectionOptions {
   /**
    * The `HOST:PORT` or `:PORT` at which the worker answers HTTP probes, or an empty string for none. `/readyz` passes
    * while the worker is registered and connected. `/livez` times out while the event loop is blocked, and never fails
-   * because of the cluster. The default is `PAWL_HEALTH_ADDR`, except in a test kit.
+   * because of the cluster. The default is `PAWL_HEALTH_ADDR`, except in a test kit. Serverless handlers ignore it.
    */
   healthAddress?: string
   /** How long running steps may take after a shutdown has begun. The default is 10 seconds. */

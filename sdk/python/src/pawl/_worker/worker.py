@@ -91,7 +91,7 @@ class Worker:
             which gets new executions after `pawl build promote`. The default is PAWL_BUILD, except in a test sandbox.
         health_address: The HOST:PORT or :PORT at which the worker answers HTTP probes, or "" for none. `/readyz` passes
             while the worker is registered and connected. `/livez` fails only while it is blocked, and never because of
-            the cluster. The default is PAWL_HEALTH_ADDR, except in a test sandbox.
+            the cluster. The default is PAWL_HEALTH_ADDR, except in a test sandbox. Serverless handlers ignore it.
 
     Raises:
         OSError: Starting the worker raises it if the health address is in use.
