@@ -336,7 +336,7 @@ test('an administrator reviews logins and providers, and changes the mode', asyn
 test('a viewer sees the stack trace of a child unless the child or the parent masks it', async ({ page, pawl }) => {
   await openWith(page, await account(pawl, 'support', ['viewer']), '/executions')
   for (const masked of ['', 'payment', 'billing']) {
-    await page.getByRole('combobox').fill((await failFamily(pawl, masked)).root)
+    await page.getByRole('combobox', { name: 'Search' }).fill((await failFamily(pawl, masked)).root)
     await page.keyboard.press('Enter')
     await expect(page.getByRole('alert')).toContainText('Step charge_card failed: CardError: declined')
     await expect(page.getByRole('alert').getByText(stack)).toHaveCount(masked ? 0 : 1)

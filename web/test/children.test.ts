@@ -33,7 +33,7 @@ test('the list hides children, but not from searches, links or the count of fail
   await page.keyboard.press('Escape')
 
   for (const search of [shortId(grandchild), `key-${root}`, 'workflowType = payment']) {
-    await page.getByRole('combobox').fill(search)
+    await page.getByRole('combobox', { name: 'Search' }).fill(search)
     await page.keyboard.press('Enter')
     await expect(row(page, shortId(grandchild))).toBeVisible()
   }

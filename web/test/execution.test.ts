@@ -157,7 +157,7 @@ test('the waterfall nests children and iterations, folds idle time and zooms', a
   await card(page, 'Related executions').locator('li a').click()
   await expect(page.locator('h1')).toHaveText('inner')
   await link(page, 'Parent').click()
-  await link(page, 'All sub-workflows').click()
+  await link(page, 'All children').click()
   await expect(page.locator('[data-row]')).toHaveText([/inner/])
 })
 

@@ -59,7 +59,7 @@ test('nested batches list failed items first, and caught failures are retried by
     'pay__4',
     /Item 4.*fay/,
     'pay__6',
-    'Item 1"cy", 310000',
+    'Item 1("cy", 310000)',
     /Item 3.*eve/,
     /Item 1.*ada/,
     'alert',

@@ -164,7 +164,7 @@ function start({ name, version, source }: Definition): Action {
     says: `${asText(fieldsOf(source).description)}\nStarts a new execution of version ${version}.`.trim(),
     fields: {
       input: schemaField(source) ?? { label: 'Input', kind: 'code', initial: blankInput(source) },
-      key: { label: 'Idempotency key', hint: 'Optional. A second start with the same key is rejected.' },
+      key: { label: 'Execution key', hint: 'Optional. A second start with the same key is rejected.' },
       delay: {
         label: 'Delay in seconds',
         kind: 'number',

@@ -85,7 +85,7 @@ function KeysPage({ name }: { name: string }) {
             id={(e) => e.key}
             empty={<Empty>No key {prefix && 'with this prefix '}has a stored state.</Empty>}
             columns={[
-              ['Key', (e) => <a href={entityHref(name, e.key)}>{e.key}</a>],
+              ['Entity key', (e) => <a href={entityHref(name, e.key)}>{e.key}</a>],
               [
                 'State',
                 ({ state = '' }) => (

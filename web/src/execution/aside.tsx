@@ -62,9 +62,7 @@ export function Selection({ run, nested, steps }: { run: Inspected; nested: Map<
           title={execution.requestFunction && execution.status === 'COMPLETED' ? 'Reply' : 'Output'}
           text={execution.output}
         />
-        {(execution.variables ?? '{}') !== '{}' && (
-          <Json title={execution.function ? 'State' : 'Variables'} text={execution.variables} />
-        )}
+        {(execution.variables ?? '{}') !== '{}' && <Json title="Variables" text={execution.variables} />}
       </div>
     </Card>
   )
@@ -79,13 +77,7 @@ export function Family({ run: { execution = {}, tasks = [] } }: { run: Inspected
   return (
     <Card
       title="Related executions"
-      actions={
-        starters.length > 0 && (
-          <a href={executionsWhere({ parentWorkflowId: execution.id })}>
-            All {execution.function ? 'children' : 'sub-workflows'}
-          </a>
-        )
-      }
+      actions={starters.length > 0 && <a href={executionsWhere({ parentWorkflowId: execution.id })}>All children</a>}
     >
       <ul>
         {execution.parentTaskId && (

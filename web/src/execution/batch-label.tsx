@@ -26,14 +26,17 @@ export function BatchLabel({ of: { size, summary, shown } }: { of: BatchGroup })
   )
 }
 
-/** Returns only the values of a JSON text, which may be truncated. */
-const valuesOf = (json = ''): string | undefined =>
-  json
-    .match(/"(?:\\.|[^"\\])*(?:"\s*:?)?|[^\s"{}[\],]+/g)
-    ?.filter((token) => !token.endsWith(':'))
-    .join(', ')
+/** Shortens a JSON text, which may be truncated, to its values. Without any string it keeps the names, as in "n: 0". */
+function valuesOf(json = ''): string {
+  const tokens = json.match(/"(?:\\.|[^"\\])*(?:"\s*:?)?|[^\s"{}[\],]+/g) ?? []
+  const values = tokens.filter((token) => !token.endsWith(':'))
+  const text = values.some((value) => value.startsWith('"'))
+    ? values.join(', ')
+    : tokens.join(', ').replace(/"([^"]*)"\s*:,/g, '$1:')
+  return text && `(${text})`
+}
 
-/** A collapsed item has little space, so its label omits the names of the arguments. */
+/** A collapsed item has little space, so its label usually omits the names of the arguments. */
 export function ItemLabel({ of, tasks, expanded }: { of: ItemGroup; tasks: Task[]; expanded: boolean }) {
   // Inspect has no arguments for the items that it omits. Only rows that stay on screen read them.
   const first = of.arguments ? undefined : tasks.find(hasEffect)

@@ -23,7 +23,6 @@ import { ParkedCalls } from './parked'
 import { RequestButton } from './request'
 import { type Inspected, isModelCall, type Row } from './rows'
 import { rowsOf } from './tree'
-import { UncertainCalls } from './uncertain'
 import { executionActions } from './verbs'
 import { Waterfall } from './waterfall'
 import { Why } from './why'
@@ -261,7 +260,7 @@ function Summary({ run }: { run: Inspected }) {
             Begins: !ended && execution.delayedUntil && <Time of={execution.delayedUntil} />,
             'Started by': execution.startedBy,
             [ended ? 'Duration' : 'Elapsed']: duration(millis(ended ?? run.now) - millis(created)),
-            'Idempotency key': execution.key,
+            'Execution key': execution.key,
             'Correlation ID': correlation && (
               <a href={executionsWhere({ correlationId: correlation })}>{correlation}</a>
             ),
@@ -303,7 +302,12 @@ function Summary({ run }: { run: Inspected }) {
           <CompensationOutcome run={run} />
         </>
       )}
-      <UncertainCalls run={run} />
+      {(execution.uncertainCalls ||
+        execution.unknownOutcomes ||
+        execution.assumedRetries ||
+        execution.differentInputs ||
+        execution.remainingEffects ||
+        execution.undeliveredCalls) && <PageScript>{(s) => <s.UncertainCalls run={run} />}</PageScript>}
       {execution.changedArguments && (
         <Notice tone="warn">
           The code now makes these calls with other arguments, and received their recorded results:{' '}

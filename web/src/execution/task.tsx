@@ -117,7 +117,7 @@ function TaskFacts({ task, now, fold, execution }: { task: Task; now: number; fo
         Settings: ['$step', '$function'].includes(task.kind ?? '') && (
           <a href={href(['task-types', task.name])}>Retries and timeouts</a>
         ),
-        Key: task.key,
+        [task.kind === '$step' ? 'Step key' : 'Key']: task.key,
         Worker: task.worker,
         Scheduled: <Time of={task.scheduled} />,
         [task.retry ? 'Retry delay' : 'Start delay']: ready > made && duration(ready - made),
@@ -129,7 +129,7 @@ function TaskFacts({ task, now, fold, execution }: { task: Task; now: number; fo
         Receiver: task.kind === '$send' && task.status === 'COMPLETED' && (
           <ExecutionLink id={asText(fieldsOf(task.output).workflowId)} />
         ),
-        [isCall ? 'Child' : 'Sub-workflow']: task.childId && <ExecutionLink id={task.childId} />,
+        Child: task.childId && <ExecutionLink id={task.childId} />,
         [isCall ? 'Calls with this name' : 'Nested tasks']:
           fold &&
           Object.entries(fold.counts ?? {}).map(([status, n]) => (

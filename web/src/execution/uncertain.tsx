@@ -1,5 +1,5 @@
 // Lists the calls whose effects Pawl cannot verify.
-import type { UncertainCallKind, UncertainCallOutcome } from '../api/types'
+import type { Task, UncertainCall, UncertainCallKind, UncertainCallOutcome } from '../api/types'
 import { count, plural, sum } from '../format'
 import { taskHref } from '../search/links'
 import { Notice } from '../ui/status'
@@ -25,7 +25,17 @@ const outcomes: Partial<Record<UncertainCallOutcome, string>> = {
   POSSIBLY_UNDONE: ' A registered compensation may have undone it.',
 }
 
-export function UncertainCalls({ run: { execution = {}, reasons = [] } }: { run: Inspected }) {
+/** Reports whether every attempt of a step ended with an error from its worker, and none with a timeout or a crash. */
+function raisedError({ kind, ref, taskId }: UncertainCall, tasks: Task[]): boolean {
+  const attempts = tasks.filter((task) => task.ref === ref && task.started)
+  return (
+    kind === 'UNKNOWN_OUTCOME' &&
+    attempts.some(({ id }) => id === taskId) &&
+    attempts.every(({ kind, status, retry = 0 }) => kind === '$step' && status === 'FAILED' && retry < attempts.length)
+  )
+}
+
+export function UncertainCalls({ run: { execution = {}, reasons = [], tasks = [] } }: { run: Inspected }) {
   const { unknownOutcomes, assumedRetries, differentInputs } = execution
   // Unknown outcomes that can be resolved have their own banner.
   const resolvable = reasons.some(
@@ -41,9 +51,16 @@ export function UncertainCalls({ run: { execution = {}, reasons = [] } }: { run:
     uncertainCalls.filter(({ kind }) => kind === 'UNREAD_CALLBACK' || kind === 'DISCARDED').length,
   ])
   if (!total) return null
+  const onlyErrors = total === uncertainCalls.length && uncertainCalls.every((call) => raisedError(call, tasks))
   const lines = uncertainCalls.map(({ kind, outcome, ref, name, taskId, idempotencyKey }) => (
     <li>
-      {taskId ? <a href={taskHref(taskId)}>{ref}</a> : name || 'Signal'}: {explanations[kind!]}
+      {taskId ? <a href={taskHref(taskId)}>{ref}</a> : name || 'Signal'}:{' '}
+      {onlyErrors
+        ? tasks
+            .find(({ id }) => id === taskId)
+            ?.reason?.split('\n')[0]
+            .slice(0, 200)
+        : explanations[kind!]}
       {outcomes[outcome!]}{' '}
       {idempotencyKey && (
         <small>
@@ -53,9 +70,15 @@ export function UncertainCalls({ run: { execution = {}, reasons = [] } }: { run:
     </li>
   ))
   return (
-    <Notice tone="warn">
-      <strong>{plural(total, 'uncertain call')}.</strong> Check in the external system whether the work was done as
-      intended.
+    <Notice tone={onlyErrors ? 'quiet' : 'warn'}>
+      {onlyErrors ? (
+        <>{plural(total, 'step')} raised an error. If a step had an effect before its error, that effect may remain.</>
+      ) : (
+        <>
+          <strong>{plural(total, 'uncertain call')}.</strong> Check in the external system whether the work was done as
+          intended.
+        </>
+      )}
       <ul>{lines.slice(0, shownCalls)}</ul>
       {lines.length > shownCalls && (
         <details>

@@ -62,7 +62,7 @@ export function Waterfall({ rows, now, selected, onToggle }: WaterfallProps) {
         {zoom && <button onClick={() => setZoom(undefined)}>Reset</button>}
       </div>
       <div class="line axis">
-        <span>Step</span>
+        <span>{rows.some(({ task }) => task.kind === '$function') ? 'Call' : 'Step'}</span>
         <div class="track">
           {ticks(scale, whole[0]).map(([place, label]) => (
             <span style={{ left: percent(place) }}>{label}</span>

@@ -1,14 +1,16 @@
 // The page of a durable function. Its definition has no steps, so the page describes it from recent activity.
-import { here, href } from '../address'
+import { here, href, useParams } from '../address'
 import { useCall } from '../api/live'
 import type { Definition, Worker } from '../api/types'
 import { Counts } from '../definition/list'
 import { count } from '../format'
+import { periods } from '../search/filters'
 import { WhenVisible } from '../ui/lazy'
 import { Card, Empty, Loaded } from '../ui/page'
 import { Notice } from '../ui/status'
 import { Table } from '../ui/table'
 import { Time } from '../ui/text'
+import { ActivityCard } from './charts'
 import { StepsCard } from './steps'
 import { TriggersCard } from './triggers'
 
@@ -19,11 +21,14 @@ const serves = ({ queues = [] }: Worker, version: Definition) =>
   queues.some((queue) => `:${queue}`.endsWith(`:${queueOf(version)}`))
 
 export function FunctionOverview({ name, versions }: { name: string; versions: Definition[] }) {
+  const { period: chosen = '' } = useParams()
+  const period = periods.has(chosen) ? chosen : '24h'
   const live = useCall('Worker.List', {}, 3000)
   const workers = live.data?.workers?.filter((w) => versions.some((v) => serves(w, v))) ?? []
   return (
     <>
-      <StepsCard name={name} />
+      <ActivityCard name={name} period={period} />
+      <StepsCard name={name} period={period} />
       <div class="halves">
         <Card title="Versions">
           <Table

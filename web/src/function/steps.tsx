@@ -1,19 +1,14 @@
-import { go, here, href, useParams } from '../address'
+import { href } from '../address'
 import { useCall } from '../api/live'
 import type { ListTasksResponse } from '../api/types'
 import { count, duration, millis, plural, relative } from '../format'
 import { kindName } from '../graph/kinds'
+import { periods } from '../search/filters'
 import { query, taskHref } from '../search/links'
 import { Card, Empty, Loaded } from '../ui/page'
 import { type Column, Table } from '../ui/table'
 import { Time } from '../ui/text'
 import { percentile, type StepStatistics, stepStatistics } from './statistics'
-
-const periods = new Map([
-  ['1h', 'hour'],
-  ['24h', '24 hours'],
-  ['168h', '7 days'],
-])
 
 /** The search may scan the archive, so its size and its frequency are limited. */
 const sampleSize = 2000
@@ -25,29 +20,14 @@ const onlySteps =
   "taskReferenceName != '$function' AND taskType != WAIT AND taskType != NOOP AND taskType != SET_VARIABLE"
 
 /** Shows the failure rate and the run time of each step that a function has called recently. */
-export function StepsCard({ name }: { name: string }) {
-  const { period: chosen = '' } = useParams()
-  const period = periods.has(chosen) ? chosen : '24h'
+export function StepsCard({ name, period }: { name: string; period: string }) {
   const recent = `${query({ workflowType: name })} AND scheduledTime > -${period}`
   const finished = `${recent} AND status IN (COMPLETED, ${failedStatuses})`
   const live = useCall('Task.List', { query: `${finished} AND ${onlySteps}`, limit: sampleSize }, pollInterval)
   const list = (filter: string, step: StepStatistics) =>
     href(['tasks'], { query: `${filter} AND ${query({ taskDefName: step.name })}` })
   return (
-    <Card
-      title="Steps"
-      actions={
-        <select
-          aria-label="Period"
-          value={period}
-          onChange={(event) => go(here({ period: event.currentTarget.value }))}
-        >
-          {[...periods].map(([value, text]) => (
-            <option value={value}>Last {text}</option>
-          ))}
-        </select>
-      }
-    >
+    <Card title="Steps">
       <Loaded live={live}>
         {(found) => (
           <>

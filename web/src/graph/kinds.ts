@@ -25,6 +25,8 @@ export const kindIcon = (type: string): IconName =>
 
 const kindNames: Partial<Record<string, string>> = {
   SIMPLE: 'Worker task',
+  SUB_WORKFLOW: 'Child',
+  START_WORKFLOW: 'Detached child',
   $receive: 'Request wait',
   $send: 'Sent signal',
   $compensation: 'Registered compensation',
@@ -32,12 +34,7 @@ const kindNames: Partial<Record<string, string>> = {
 }
 
 /** The names that the SDKs use for the calls of a function. */
-const callNames: Partial<Record<string, string>> = {
-  SUB_WORKFLOW: 'Child',
-  START_WORKFLOW: 'Detached start',
-  SET_VARIABLE: 'State',
-  WAIT: 'Sleep',
-}
+const callNames: Partial<Record<string, string>> = { WAIT: 'Sleep' }
 
 /** The name of a step type for display, such as "Worker task" or "HTTP poll". */
 export const kindName = (type = '', isCall = false): string =>

@@ -1,6 +1,6 @@
 // The script with the pages of definitions, tasks, entities, functions, deployments, schedules, events, human tasks,
 // integrations and secrets, and with the graph, the conversation and the stream of an execution. It also has the
-// bulk dialog and the banners of forward-only executions.
+// bulk dialog and the banners of forward-only executions and uncertain calls.
 export { Conversation } from '../agent/conversation'
 export { EditorPage } from '../definition/editor'
 export { DefinitionsPage } from '../definition/list'
@@ -9,6 +9,7 @@ export { DeploymentsPage } from '../deployment/page'
 export { EntitiesPage } from '../entity/list'
 export { Progress } from '../execution/progress'
 export { Stream } from '../execution/stream'
+export { UncertainCalls } from '../execution/uncertain'
 export { Remedies } from '../forward/remedies'
 export { Bulk } from '../search/bulk'
 export { TasksPage } from '../search/tasks'

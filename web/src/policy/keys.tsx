@@ -83,7 +83,7 @@ export function Keys({ policy }: { policy: Policy }) {
   // A policy without a key has one row, which is also shown while it is idle.
   const live = useCall('Policy.ListKeys', { name, key: template ? wanted || undefined : '', limit: keysShown })
   const columns: Column<PolicyKey>[] = [
-    ['Key', (k) => (template ? <KeyName of={k.key} /> : `All ${policy.workflows ? 'executions' : 'tasks'}`)],
+    ['Policy key', (k) => (template ? <KeyName of={k.key} /> : `All ${policy.workflows ? 'executions' : 'tasks'}`)],
     ['State', (k) => <KeyState of={k} />],
     [
       'Running',

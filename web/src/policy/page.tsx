@@ -82,7 +82,7 @@ function Rules({ policy: { source = '', description, taskTypes, workflows, key }
             Description: description,
             'Task types': links('queues', taskTypes),
             Workflows: links('definitions', workflows),
-            Key: key && <code>{key}</code>,
+            'Policy key': key && <code>{key}</code>,
             ...describeRules(source),
           }}
         />

@@ -3,14 +3,15 @@ import { go, here, type Params, useParams } from '../address'
 import { count } from '../format'
 import { Icon } from '../ui/icon'
 import { useCount } from './counts'
+import { filterQuery } from './filters'
 import { stalledQuery } from './links'
 
 /**
  * Reports whether the list for these URL parameters includes children. By default, every filtered list does, so that
  * a search finds a child, and a count on another page agrees with the list that it links to.
  */
-export const showsChildren = ({ children, search, query, text, status }: Params): boolean =>
-  children ? children !== 'hide' : !!(search || query || text || status)
+export const showsChildren = ({ children, search, query, text, status, ...filters }: Params): boolean =>
+  children ? children !== 'hide' : !!(search || query || text || status || filterQuery(filters))
 
 /** Returns the URL of the current list with another status filter. It does not change whether children are shown. */
 export function statusHref(params: Params, status: string): string {

@@ -13,6 +13,7 @@ import { BulkButtons } from './bulk-buttons'
 import { ChildrenSwitch, countInterval, showsChildren, statusHref } from './children'
 import { executionFields, executionStatuses } from './complete'
 import { countByStatus, countsOf, type StatusCounts } from './counts'
+import { filterQuery, Filters } from './filters'
 import { executionOf, narrow, stalledQuery, taskHref } from './links'
 import { sampleExecutions } from './samples'
 import { SavedQueries } from './saved'
@@ -28,7 +29,9 @@ export function ExecutionsPage() {
   const params = useParams()
   const { status, cursor } = params
   const selectors = useSelectors()
-  const { search, query, text } = selectors
+  const { search, text } = selectors
+  const filters = filterQuery(params)
+  const query = filters ? narrow(selectors.query, filters) : selectors.query
   const withChildren = showsChildren(params)
   const scope = { ...selectors, query: withChildren ? query : narrow(query, 'parentWorkflowId IS null') }
   const filter = { ...scope, status: status as ExecutionStatus | undefined }
@@ -71,6 +74,7 @@ export function ExecutionsPage() {
       )}
       {!isDenied(live.error) && (
         <>
+          <Filters />
           <Counts of={withChildren ? live.data && countsOf(live.data) : rootCounts.data} />
           <ChildrenSwitch />
         </>
@@ -148,7 +152,15 @@ export function ExecutionsPage() {
                     </>
                   ),
                 ],
-                ['Key or correlation ID', (e) => e.key ?? e.correlation],
+                [
+                  'Key or correlation ID',
+                  ({ key, correlation }) =>
+                    (key ?? correlation) && (
+                      <span class="clipped" title={key ?? correlation}>
+                        {key ?? correlation}
+                      </span>
+                    ),
+                ],
                 ['Started', (e) => <Time of={e.created} />, 'number'],
                 ['Duration', (e) => e.ended && duration(millis(e.ended) - millis(e.created)), 'number'],
                 ['Reason', (e) => (e.stallReason?.split('\n')[0] ?? cause(e.reason)).slice(0, 200), 'prose'],
