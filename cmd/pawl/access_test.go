@@ -84,7 +84,7 @@ func TestExpiringTokenIsReported(t *testing.T) {
 	}
 	d.cluster.Advance(48 * time.Hour)
 	d.want(0, "cluster status", "warning: token $id of account:mailer expires at")
-	d.want(operate.ExitWarnings, "doctor", "token $id of account:mailer", "docs/access.md#token-expiry-and-rotation")
+	d.want(operate.ExitWarnings, "doctor", "token $id of account:mailer", "/docs/access#token-expiry-and-rotation")
 	d.want(0, "token list --subject ci", "expired")
 	d.want(cli.ExitPermissionDenied, "cluster status --token $token", "cluster.read")
 }

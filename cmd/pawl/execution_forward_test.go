@@ -117,7 +117,7 @@ func TestRetryListsTheCallsThatResolveDecides(t *testing.T) {
 	d := newForwardDesk(t)
 	d.stall("payout", "a", "b", "c", "d")
 	d.wantNoAdvice("$a", "execution retry")
-	d.want(operate.ExitWarnings, "doctor", "parked calls: 4 executions of payout", "docs/stuck.md")
+	d.want(operate.ExitWarnings, "doctor", "parked calls: 4 executions of payout", "/docs/stuck")
 	d.want(0, "__complete execution resolve $a --call ''", "wire")
 	for _, selection := range []string{"$a", "$a --dry-run", "$a $b", "--query def=payout", "--query def=payout --dry-run"} {
 		d.want(0, "execution retry "+selection, "\n  pawl execution resolve $a --call wire --again\n")

@@ -43,7 +43,7 @@ func TestCommandsForFunctions(t *testing.T) {
 	d.until("definition list", "trip")
 
 	d.document("execution start trip")
-	d.until("execution why $executionId", "$function: calls")
+	d.until("execution why $executionId", "The function is suspended")
 	d.want(0, "execution why $executionId -o json", "pawl execution signal --ref paid $executionId")
 	d.want(0, "__complete execution signal $executionId --ref ''", "paid\n")
 	d.want(cli.ExitRefused, "execution signal $executionId --ref paid --payload true", `{"result": VALUE}`)
@@ -68,7 +68,7 @@ func TestCommandsForFunctions(t *testing.T) {
 	}
 
 	d.document("execution start trip")
-	d.until("execution why $executionId", "$function: calls")
+	d.until("execution why $executionId", "The function is suspended")
 	d.want(0, "execution cancel $executionId --dry-run", "would be canceled")
 	d.want(0, "execution cancel --query 'def = trip AND status = RUNNING' --reason 'too expensive'", "$executionId  canceled")
 	d.until("execution get $executionId", "TERMINATED\nreason      too expensive")

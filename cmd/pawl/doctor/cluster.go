@@ -23,7 +23,12 @@ const (
 // Cluster checks the nodes at these addresses. With discovery, it also checks all members that they report.
 // namespace is the name that the client sends with each request, or "".
 func Cluster(ctx context.Context, client *http.Client, addrs []string, discovery bool, namespace string) *Report {
-	return check(ctx, discover(ctx, client, addrs, discovery), discovery, namespace)
+	nodes := discover(ctx, client, addrs, discovery)
+	r := check(ctx, nodes, discovery, namespace)
+	if i := slices.IndexFunc(nodes, func(n *node) bool { return n.status != nil || n.restricted != nil }); i >= 0 {
+		r.Origin = url(nodes[i].addr)
+	}
+	return r
 }
 
 // discover queries the nodes at these addresses and, with discovery, the other members that they report.

@@ -4,6 +4,7 @@ package doctor
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -38,6 +39,8 @@ type Report struct {
 	Advice []Finding `json:"advice,omitempty"`
 	// Capacity lists the limits of the cluster, the nearest first.
 	Capacity []Usage `json:"capacity,omitempty"`
+	// Origin is the base URL of a node that responded and so serves the manual. It is empty if there is none.
+	Origin string `json:"-"`
 }
 
 // Worst returns the level of the most severe finding, or "" if there are no findings.
@@ -46,6 +49,22 @@ func (r *Report) Worst() Level {
 		return ""
 	}
 	return r.Findings[0].Level
+}
+
+// manualPage matches a citation such as docs/keys.md.
+var manualPage = regexp.MustCompile(`\bdocs/[\w/-]+\.md\b`)
+
+// LinkPages replaces the manual pages that a fix cites with their URLs. Without an Origin it changes nothing.
+func (r *Report) LinkPages(fix string) string {
+	if r.Origin == "" {
+		return fix
+	}
+	return manualPage.ReplaceAllStringFunc(fix, func(page string) string { return r.Origin + "/" + strings.TrimSuffix(page, ".md") })
+}
+
+// CitesFiles reports whether a fix cites a manual page for which LinkPages has no URL.
+func (r *Report) CitesFiles() bool {
+	return r.Origin == "" && slices.ContainsFunc(slices.Concat(r.Findings, r.Advice), func(f Finding) bool { return manualPage.MatchString(f.Fix) })
 }
 
 func (r *Report) add(l Level, node, what, fix string) {

@@ -85,7 +85,10 @@ func printDoctorReport(cmd *cobra.Command, g *cli.Globals, r *doctor.Report) err
 			if f.Node != "" {
 				where = f.Node + ": "
 			}
-			fmt.Fprintf(out, "\n%s  %s\n         %s\n", padded(f.Level), cli.Wrap(cli.InLine(where+f.What), indent, width), cli.Wrap("fix: "+cli.InLine(f.Fix), indent, width))
+			fmt.Fprintf(out, "\n%s  %s\n         %s\n", padded(f.Level), cli.Wrap(cli.InLine(where+f.What), indent, width), cli.Wrap("fix: "+cli.InLine(r.LinkPages(f.Fix)), indent, width))
+		}
+		if r.CitesFiles() {
+			fmt.Fprintf(out, "\n%s\n", cli.Wrap("Every running node serves the manual at /docs. If none is running, start `pawl dev --listen 127.0.0.1:0`, and open /docs at the address that it prints.", 0, width))
 		}
 	}
 	if !g.JSON() && len(r.Advice) > 0 {

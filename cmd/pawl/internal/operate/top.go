@@ -41,8 +41,8 @@ func NewTop(g *cli.Globals) *cobra.Command {
 		Use: "top", Short: "Monitor throughput, nodes, queues and workers",
 		Long: `Show the cluster's activity and refresh it every second, until you press q or
 Ctrl-C. The busiest queues and workers come first. The command needs no leader,
-and fails over to another node if one dies. The queues, workers and failures
-are those of the selected namespace.
+and fails over to another node if one dies. The queues, workers, stalls and
+failures are those of the selected namespace.
 
 If the output is redirected, it prints one snapshot. With -o json, it prints one
 document with the fields cluster, activity, queues and workers.`,
@@ -56,6 +56,7 @@ document with the fields cluster, activity, queues and workers.`,
 				if g.JSON() {
 					return f.printJSON(cmd)
 				}
+				f.stalls = f.stalls.refreshed(ctx, c)
 				if out := cmd.OutOrStdout(); cli.SupportsEscapes(out) {
 					return liveTop(cmd.Context(), c, cli.Unfiltered(out).(*os.File), f)
 				}
@@ -134,6 +135,7 @@ func takeFrames(ctx context.Context, c *pawl.Client, f TopFrame, frames chan<- T
 		next, err := takeFrame(one, c)
 		cancel()
 		if f.trouble = err; err == nil {
+			next.stalls = f.stalls.refreshed(ctx, c)
 			f = next
 		}
 		select {

@@ -26,6 +26,7 @@ type TopFrame struct {
 	Activity  *apiv1.ActivityResponse
 	Queues    *apiv1.ListQueuesResponse
 	Workers   *apiv1.ListWorkersResponse
+	stalls    topStalls
 	namespace string // of the queues, workers and failures
 	taken     time.Time
 	trouble   error // the error that prevented a newer frame
@@ -43,7 +44,11 @@ func (f TopFrame) Drawing(width, height int) string {
 // first. It drops the empty lines between tables before it reduces any table to one row.
 func (f TopFrame) Lines(width, height int) []string {
 	all := slices.Concat(f.heading(), f.rates())
-	tables := [][]string{f.nodeRows(), f.queueRows(), f.workerRows()}
+	tables := [][]string{f.nodeRows()}
+	if stalled := f.stalls.rows(); stalled != nil {
+		tables = append(tables, stalled)
+	}
+	tables = append(tables, f.queueRows(), f.workerRows())
 	if len(f.Activity.Failing) > 0 {
 		tables = append(tables, f.failingRows())
 	}

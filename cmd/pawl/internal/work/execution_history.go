@@ -12,6 +12,7 @@ import (
 
 	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/def"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/sdk"
 )
@@ -228,18 +229,30 @@ func printWhy(ctx context.Context, cmd *cobra.Command, c *pawl.Client, id string
 		} else if cli.IsForwardOnlyBackoff(r) {
 			text = cli.Indent(indent, strings.TrimSpace(remedies.backoff(r)))
 		}
-		if _, err := fmt.Fprintf(out, "%s\n%*s%s\n%s", heading, indent, "", text, stacks.next(ctx, c, r.Kind, r.TaskId)); err != nil {
+		text = fmt.Sprintf("%s\n%*s%s", heading, indent, "", text)
+		if isSummary(r) {
+			text = cli.Wrap(cli.InLine(r.Text), 0, cli.TerminalWidth(out))
+		}
+		if _, err := fmt.Fprintf(out, "%s\n%s", text, stacks.next(ctx, c, r.Kind, r.TaskId)); err != nil {
 			return err
 		}
 		if r.Kind == fsm.WhyEnded && r.Ref == "" && r.Depth == 0 && (len(res.Reasons) == 1 || slices.ContainsFunc(others, listsRemainingEffects)) {
 			printOutcome(ctx, cmd, c, id)
 		}
 	}
+	if slices.ContainsFunc(others, func(r *apiv1.WaitReason) bool { return r.Kind == fsm.WhyEnded && isSummary(r) }) {
+		printNextCommands(ctx, cmd, c, id)
+	}
 	if !res.More {
 		return nil
 	}
 	_, err := fmt.Fprintln(cmd.ErrOrStderr(), "more tasks are open; pass a reference name to explain one of them")
 	return err
+}
+
+// isSummary reports whether a reason describes the whole execution in a sentence that needs no heading.
+func isSummary(r *apiv1.WaitReason) bool {
+	return r.Depth == 0 && (r.Kind == fsm.WhyCalls && r.Ref == def.FunctionRef || r.Kind == fsm.WhyEnded && r.Ref == "")
 }
 
 func listsRemainingEffects(r *apiv1.WaitReason) bool { return r.Kind == cli.WhyRemainingEffects }
@@ -256,4 +269,23 @@ func printOutcome(ctx context.Context, cmd *cobra.Command, c *pawl.Client, id st
 			fmt.Fprintln(out, "  "+cli.Wrap(cli.InLine(line), 2, cli.TerminalWidth(out)))
 		}
 	}
+}
+
+// printNextCommands suggests how to investigate an execution that has failed or timed out. It prints nothing for
+// other executions, or if the execution cannot be read.
+func printNextCommands(ctx context.Context, cmd *cobra.Command, c *pawl.Client, id string) {
+	res, _ := c.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: id})
+	e := res.GetExecution()
+	if e.GetStatus() != apiv1.Execution_FAILED && e.GetStatus() != apiv1.Execution_TIMED_OUT {
+		return
+	}
+	f := remedyFormatter{cmd, cli.TerminalWidth(cmd.OutOrStdout())}
+	text := f.paragraph("To list all attempts and their errors, run:") + f.command("execution history "+e.Id)
+	if e.FailedTaskId != "" {
+		text += f.paragraph("To see the input and output of the failed task, run:") + f.command("task get "+e.FailedTaskId)
+	}
+	if !e.ForwardOnly && e.Entity == "" && e.RequestFunction == "" { // The others cannot be retried.
+		text += f.paragraph("To preview a retry, run:") + f.command("execution retry --dry-run "+e.Id)
+	}
+	fmt.Fprint(cmd.OutOrStdout(), "\n"+text)
 }
