@@ -65,10 +65,18 @@ func (s *namespaceSet) rules() *access.Rules {
 	return rs
 }
 
+// name returns the name of a namespace. A View can be older than the namespace, but only it knows a deleted one.
+func (s *namespaceSet) name(number fsm.Namespace) string {
+	if rs := s.rules().In(number); rs != nil {
+		return rs.Namespace.Name
+	}
+	return s.node.parts.Replica.View().In(number).NamespaceInfo().Name
+}
+
 func (s *namespaceSet) newServices(number fsm.Namespace) *namespaceServices {
 	n, log, policy, consumerGroup := s.node, s.node.log, s.policy, s.node.parts.Cluster
 	if number != fsm.DefaultNamespace {
-		name := n.parts.Replica.View().In(number).NamespaceInfo().Name
+		name := s.name(number)
 		log, consumerGroup = log.With("namespace", name), consumerGroup+"-"+name
 		policy = policy.ForNamespace(name, func(a netip.Addr) bool { return s.mayReach(number, a) })
 	}

@@ -25,7 +25,7 @@ func (n *Node) newSpanExporter(cfg Config, version string, log *slog.Logger) *tr
 		log.Error("tracing is off because of an unsupported setting", "err", cfg.tracingError)
 	}
 	cfg.tracing.Version = version
-	cfg.tracing.NamespaceName = func(number fsm.Namespace) string { return n.parts.Replica.View().In(number).NamespaceInfo().Name }
+	cfg.tracing.NamespaceName = func(number fsm.Namespace) string { return n.namespaces.name(number) }
 	return tracing.NewExporter(cfg.tracing, log)
 }
 
