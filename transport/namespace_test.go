@@ -283,8 +283,8 @@ func TestSuggestedCommandsNameTheirNamespaceIfThereAreSeveral(t *testing.T) {
 	root := c.root("")
 	root.rpc("BuildService/Register", build).want(200, "`pawl build promote shop/v1`")
 	for name, x := range map[string]caller{"red": c.create("red"), "default": root} {
-		x.rpc("BuildService/Register", build).want(200, "`pawl build promote shop/v1 --namespace "+name+"`")
-		x.try("BuildService/Promote", `{"name":"shop/v2"}`).want(404, "`pawl build list --namespace "+name+"`").without("`pawl build list`")
+		x.rpc("BuildService/Register", build).want(200, "`pawl --namespace "+name+" build promote shop/v1`")
+		x.try("BuildService/Promote", `{"name":"shop/v2"}`).want(404, "`pawl --namespace "+name+" build list`").without("`pawl build list`")
 	}
 }
 

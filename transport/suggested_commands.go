@@ -29,14 +29,14 @@ var adviceFields = []protoreflect.Name{"warning", "warnings", "notes", "reasons"
 // adviceTextFields are the fields that hold the text of a structured warning or reason.
 var adviceTextFields = append([]protoreflect.Name{"message", "text"}, adviceFields...)
 
-// suggestIn adds the flag for a namespace to the commands that a text suggests.
+// suggestIn adds the flag for a namespace to the commands that a text suggests. The flag comes first, because a command
+// may end with a flag whose value the reader must add.
 func suggestIn(namespace, text string) string {
 	return quotedCommand.ReplaceAllStringFunc(text, func(quoted string) string {
 		if strings.Contains(quoted, " --namespace ") {
 			return quoted
 		}
-		end := len(quoted) - 1
-		return quoted[:end] + " --namespace " + namespace + quoted[end:]
+		return strings.Replace(quoted, "pawl", "pawl --namespace "+namespace, 1)
 	})
 }
 

@@ -85,10 +85,14 @@ func TestWarningsKeepTheContextAndTheVariable(t *testing.T) {
 	d := newDesk(t)
 	d.want(0, "namespace create billing")
 	d.want(0, "context set other $node --namespace billing")
-	d.want(cli.ExitNotFound, "build promote shop/v1 --context other", "`pawl --context other build list --namespace billing`")
+	d.want(cli.ExitNotFound, "build promote shop/v1 --context other", "`pawl --context other --namespace billing build list`")
 	t.Setenv("PAWL_NAMESPACE", "billing")
 	d.want(0, "definition apply waits.yaml")
 	d.want(0, "execution start waits -o json", "pawl execution why --namespace billing ")
+	os.Unsetenv("PAWL_NAMESPACE")
+	os.Unsetenv("PAWL_ADDR")
+	t.Setenv("PAWL_CONTEXT", "other")
+	d.want(0, "definition apply waits.yaml --dry-run -o json", "pawl definition apply --output=json --context other --namespace billing ")
 }
 
 func TestServerThatIgnoresNamespacesIsRefused(t *testing.T) {

@@ -46,7 +46,7 @@ test('requests, streams, downloads, links and commands keep the namespace', asyn
   expect(await accessibilityProblems(page)).toEqual([])
 
   await link(page, 'Schedules').click()
-  await expect(page.getByText('pawl schedule put FILE --namespace billing')).toBeVisible()
+  await expect(page.getByText('pawl --namespace billing schedule put FILE')).toBeVisible()
   await page.keyboard.type('ge')
   await expect(page).toHaveURL('/ns/billing/executions')
   await page.locator(`a[href="/ns/billing/executions/${id}"]`).first().click()

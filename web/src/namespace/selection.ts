@@ -13,4 +13,4 @@ export const withPrefix = (to: string): string => (/^\/(?!\/|ns\/|docs|auth\/)/.
 
 /** Adds the namespace to a CLI command that does not select one. */
 export const withNamespaceFlag = (line: string): string =>
-  prefix && /^pawl (?!init|provider|namespace|.* --namespace )/.test(line) ? `${line} --namespace ${namespace}` : line
+  prefix ? line.replace(/^pawl (?!init|provider|namespace|.*--namespace )/, `pawl --namespace ${namespace} `) : line

@@ -36,17 +36,8 @@ var plainWord = regexp.MustCompile(`^[\pL\pM\pN_./:,@+=-]+$`)
 // Add suggests a command with arguments, for the same cluster as the command that just ran.
 func (h *Hints) Add(command string, args ...string) {
 	line := "pawl " + command
-	for _, name := range h.connectionFlags() {
-		if strings.HasSuffix(command, "--help") || command == "dev" {
-			break
-		}
-		if name == "namespace" {
-			if selected := namespaceToSuggest(h.Cmd); selected != "" && !strings.HasPrefix(command, "namespace ") {
-				line += " --namespace " + selected
-			}
-		} else if f := h.Cmd.Flag(name); f != nil && f.Changed {
-			line += " --" + name + " " + ShellWord(f.Value.String())
-		}
+	if !strings.HasSuffix(command, "--help") && command != "dev" {
+		line += h.connection(command)
 	}
 	if slices.ContainsFunc(args, func(a string) bool { return len(a) > 1 && a[0] == '-' }) {
 		line += " --"
@@ -57,6 +48,24 @@ func (h *Hints) Add(command string, args ...string) {
 	if len(h.Lines) < maxHints && !slices.Contains(h.Lines, line) {
 		h.Lines = append(h.Lines, line)
 	}
+}
+
+// connection returns the flags that send a suggested command to the same cluster and namespace.
+func (h *Hints) connection(command string) (text string) {
+	selected := map[string]string{}
+	for _, flag := range selection(h.Cmd) {
+		selected[flag[0]] = flag[1]
+	}
+	for _, name := range h.connectionFlags() {
+		value, ok := selected["--"+name]
+		if f := h.Cmd.Flag(name); !ok && f != nil && f.Changed {
+			value, ok = ShellWord(f.Value.String()), true
+		}
+		if ok && (name != "namespace" || !strings.HasPrefix(command, "namespace ")) {
+			text += " --" + name + " " + value
+		}
+	}
+	return text
 }
 
 // connectionFlags lists the flags that a hint repeats. It never repeats --token.

@@ -9,7 +9,7 @@ import (
 )
 
 // scopedCommand matches a command that acts in a namespace, up to the end of its quotation or line.
-const scopedCommand = `pawl (?:account|build|definition|doctor|entity|env|execution|grant|handler|human|integration|` +
+const scopedCommand = `pawl (?:--namespace \S+ )?(?:account|build|definition|doctor|entity|env|execution|grant|handler|human|integration|` +
 	`listener|policy|queue|retention|schedule|schema|secret|task|token|whoami|worker)\b[^` + "`" + `"\n]*`
 
 var (
@@ -17,22 +17,14 @@ var (
 	quotedCommand = regexp.MustCompile("[`\"]" + scopedCommand)
 )
 
-// namespaceToSuggest returns the namespace that the flag or the variable selects, or "". The variable counts too, because
-// it may have been set for one command.
-func namespaceToSuggest(cmd *cobra.Command) string {
-	d, _ := DestinationOf(cmd)
-	if name, from, err := NamespaceOf(cmd, d); err == nil && (from == "--namespace" || from == NamespaceVariable) {
-		return name
-	}
-	return ""
-}
-
 // selection returns the flags that make another command use the same context and namespace, as pairs of name and value.
+// It does not rely on variables, because they may have been set for one command.
 func selection(cmd *cobra.Command) (flags [][2]string) {
-	if f := cmd.Root().PersistentFlags().Lookup("context"); f != nil && f.Changed && plainWord.MatchString(f.Value.String()) {
-		flags = append(flags, [2]string{"--context", f.Value.String()})
+	d, err := DestinationOf(cmd)
+	if err == nil && (d.From == "--context" || d.From == "PAWL_CONTEXT") {
+		flags = append(flags, [2]string{"--context", ShellWord(d.Context)})
 	}
-	if name := namespaceToSuggest(cmd); name != "" {
+	if name, _, err := NamespaceOf(cmd, d); err == nil && name != "" {
 		flags = append(flags, [2]string{"--namespace", name})
 	}
 	return flags
