@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"fmt"
+	"sync"
 	"testing"
 
 	"github.com/pawlhq/pawl/fsm"
@@ -17,17 +18,31 @@ func TestNewNamespaceHasItsNameAtOnce(t *testing.T) {
 	if err := await(ctx, func() bool { return node.parts.Replica.View().Version() == fsm.Newest }); err != nil {
 		t.Fatal(err)
 	}
-	for i := range 20 {
-		name := fmt.Sprint("team", i)
-		create := &fsm.CreateNamespace{Settings: access.NamespaceSettings{Name: name}}
-		if _, err := node.parts.Proposer.Propose(ctx, &fsm.Command{Body: create}); err != nil {
-			t.Fatal(err)
+	const count = 40
+	var creator sync.WaitGroup
+	defer creator.Wait()
+	creator.Go(func() {
+		for i := range count {
+			create := &fsm.CreateNamespace{Settings: access.NamespaceSettings{Name: fmt.Sprint("team", i)}}
+			if _, err := node.parts.Proposer.Propose(ctx, &fsm.Command{Body: create}); err != nil {
+				t.Error(err)
+			}
 		}
-		if err := await(ctx, func() bool { return node.namespaces.rules().Named(name) != nil }); err != nil {
-			t.Fatal(err)
+	})
+	for { // Like namespaceSet.run, this loop sees a namespace before the applied index advances.
+		rs, _, changed := node.parts.Replica.Access()
+		for _, info := range rs.Namespaces {
+			if got := node.namespaces.name(info.Number); got != info.Name {
+				t.Errorf("got the name %q, want %q", got, info.Name)
+			}
 		}
-		if got := node.namespaces.name(node.namespaces.rules().Named(name).Namespace.Number); got != name {
-			t.Errorf("got the name %q, want %q", got, name)
+		if len(rs.Namespaces) > count {
+			return
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			t.Fatal(ctx.Err())
 		}
 	}
 }
