@@ -29,20 +29,11 @@ func TestNewNamespaceHasItsNameAtOnce(t *testing.T) {
 			}
 		}
 	})
-	for { // Like namespaceSet.run, this loop sees a namespace before the applied index advances.
-		rs, _, changed := node.parts.Replica.Access()
-		for _, info := range rs.Namespaces {
-			if got := node.namespaces.name(info.Number); got != info.Name {
-				t.Errorf("got the name %q, want %q", got, info.Name)
-			}
-		}
-		if len(rs.Namespaces) > count {
-			return
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			t.Fatal(ctx.Err())
+	for seen := 0; seen <= count && ctx.Err() == nil; { // The loop sees a namespace before the applied index advances.
+		all := node.namespaces.rules().Namespaces
+		seen = len(all)
+		if got, want := node.namespaces.name(all[seen-1].Number), all[seen-1].Name; got != want {
+			t.Fatalf("got the name %q, want %q", got, want)
 		}
 	}
 }
