@@ -41,7 +41,7 @@ var admittedRoles = map[string]string{
 		POST /webhooks/{name}; POST /webhook/{name}; POST /api/webhook/{name}; GET POST /callbacks/{token}
 		GET /mcp; GET /.well-known/oauth-protected-resource/mcp`,
 	"any": `
-		AccessService WhoAmI Logout Can; ClusterService Status; FunctionService Features; GET /api/token/userInfo`,
+		AccessService WhoAmI Logout Can; NamespaceService List; ClusterService Status; FunctionService Features; GET /api/token/userInfo`,
 	"monitor": `
 		ClusterService Activity; GET /api/metrics; GET /api/actuator/prometheus; GET /api/admin/config`,
 	"viewer operator developer": `
@@ -116,7 +116,7 @@ var admittedRoles = map[string]string{
 		DELETE /api/workflow/bulk/remove; POST /api/workflow/bulk/delete; DELETE /api/workflow/bulk/terminate-remove`,
 	"admin": `
 		ClusterService Transfer CreateToken ChangeMember Resize AcceptHistoryLoss RefillHistory Backup; RetentionService SetMemory; POST /dev/kill-leader
-		GET /debug/settings; GET /debug/profiles/{name}
+		GET /debug/settings; GET /debug/profiles/{name}; NamespaceService Create Update Delete
 		AccessService PutAccount ListAccounts DeleteAccount IssueToken ListTokens RevokeToken PutRole ListRoles DeleteRole
 		AccessService PutBinding ListBindings DeleteBinding SetMode Report; ProviderService Put List Delete; AuditService List Status SetSink
 		GET POST /api/applications; GET PUT DELETE /api/applications/{id}; GET PUT DELETE /api/applications/{id}/tags
