@@ -371,7 +371,6 @@
   change: An inline step waits for a worker of its function. A worker of other functions no longer receives it.
   corrects: Another program with the same step name stalled the execution, although the execution's own code was correct.
   failures:
-    - {programs: *conformance04, test: InlineDeployment, output: "cases_inline_test.go:71: context deadline exceeded", hangs: true}
     - {programs: *conformance04, test: InlineBecomesOrdinary, output: "cases_inline_test.go:133: context deadline exceeded", hangs: true}
 
 - kind: accepted
