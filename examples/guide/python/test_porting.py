@@ -90,7 +90,7 @@ def copy_file(path: str) -> str:
 
 
 @pawl.durable
-def transfer(path: str) -> str:
+def mirror_file(path: str) -> str:
     return copy_file(path)
 
 
@@ -98,15 +98,15 @@ def transfer(path: str) -> str:
 def mirror(batch: str, paths: list[str]) -> None:
     pawl.set_state(total=len(paths))
     for path in paths:
-        transfer.options(key=f"{batch}/{path}").detach(path)
+        mirror_file.options(key=f"{batch}/{path}").detach(path)
 
 
 def test_detached_transfers_are_found_by_key() -> None:
-    with Sandbox(mirror, transfer, copy_file):
+    with Sandbox(mirror, mirror_file, copy_file):
         run = mirror.start("may", ["a.csv", "b.csv"])
         run.result()
         assert run.state()["total"] == 2
-        assert transfer.find("may/b.csv").result() == "backup/b.csv"
+        assert mirror_file.find("may/b.csv").result() == "backup/b.csv"
 
 
 def test_queue_limit_can_be_written_on_one_line() -> None:
