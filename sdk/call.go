@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"connectrpc.com/connect"
@@ -51,7 +52,8 @@ type router struct {
 	credentials *credentials
 	nodes       *nodes
 	log         *slog.Logger
-	namespace   string // empty if the client selects none
+	namespace   string                 // empty if the client selects none
+	reported    atomic.Pointer[string] // see Client.ReportedNamespace
 }
 
 // Do sends the request.
@@ -91,6 +93,9 @@ func (r *router) Do(req *http.Request) (*http.Response, error) {
 		// A request without the id was sent before the client was pinned, and the node has served it.
 		e.Definite = id != ""
 		return nil, e
+	}
+	if names := resp.Header[namespaceHeader]; len(names) > 0 {
+		r.reported.Store(&names[0])
 	}
 	return resp, nil
 }

@@ -35,6 +35,15 @@ func WithNamespace(name string) Option { return func(o *options) { o.namespace =
 // Namespace returns the name that WithNamespace or PAWL_NAMESPACE has selected, or "".
 func (c *Client) Namespace() string { return c.namespace }
 
+// ReportedNamespace returns the namespace in which the cluster has served the client's calls. The caller's account may have
+// selected it. It is "" before the first such call, and if nothing selects a namespace on a cluster that has only one.
+func (c *Client) ReportedNamespace() string {
+	if name := c.router.reported.Load(); name != nil {
+		return *name
+	}
+	return ""
+}
+
 // selectedNamespace returns the name from the option or the environment, or "".
 func (o *options) selectedNamespace() (string, error) {
 	source, name := "PAWL_NAMESPACE", os.Getenv("PAWL_NAMESPACE")

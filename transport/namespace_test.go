@@ -1,6 +1,7 @@
 package transport_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -42,7 +43,7 @@ func TestPathPrefixSelectsTheNamespace(t *testing.T) {
 	}
 	for prefix, note := range map[string]string{"": "ivory", "/ns/default": "ivory", "/ns/red": "crimson"} {
 		got := root.send("GET "+prefix+"/api/metadata/workflow/reply", "").want(200, note)
-		if name := got.header.Get(gate.NamespaceHeader); name != strings.TrimPrefix(prefix, "/ns/") {
+		if name := got.header.Get(gate.NamespaceHeader); name != cmp.Or(strings.TrimPrefix(prefix, "/ns/"), "default") {
 			t.Errorf("got the header %q for the prefix %q", name, prefix)
 		}
 		root.send("POST "+prefix+"/pawl.api.v1.DefinitionService/Get", `{"name":"reply"}`).want(200, note)

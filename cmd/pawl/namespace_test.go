@@ -95,6 +95,15 @@ func TestWarningsKeepTheContextAndTheVariable(t *testing.T) {
 	d.want(0, "definition apply waits.yaml --dry-run -o json", "pawl definition apply --output=json --context other --namespace billing ")
 }
 
+func TestSuggestionsNameTheNamespaceOfTheAccount(t *testing.T) {
+	d := newSecureDesk(t)
+	d.want(0, "namespace create billing")
+	d.want(0, "queue pause * --dry-run -o json", "--namespace default '*'")
+	d.issue("account create deployer --role developer -n billing")
+	t.Setenv("PAWL_TOKEN", d.vars["token"])
+	d.want(0, "queue pause * --dry-run -o json", "--namespace billing '*'")
+}
+
 func TestServerThatIgnoresNamespacesIsRefused(t *testing.T) {
 	d := newDesk(t)
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: d.node})

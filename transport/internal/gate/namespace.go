@@ -67,7 +67,7 @@ func NamespaceNameOf(ctx context.Context) string {
 // NamespaceToSuggest returns the namespace that the commands in a response must name. It returns "" for an operation on
 // the cluster, and if the default namespace is the only one.
 func (g *Gate) NamespaceToSuggest(ctx context.Context) string {
-	if RequestOf(ctx).Op.Reach != InNamespace || len(g.namespaces().Namespaces) < 2 {
+	if RequestOf(ctx).Op.Reach != InNamespace || !g.hasSeveralNamespaces() {
 		return ""
 	}
 	return NamespaceNameOf(ctx)
@@ -86,9 +86,10 @@ func (g *Gate) selectNamespace(req *Request) error {
 		return nil
 	}
 	name, err := selectedName(req)
-	if err != nil || name == "" {
+	if err != nil || name == "" && !g.hasSeveralNamespaces() {
 		return err
 	}
+	name = cmp.Or(name, fsm.DefaultNamespaceName)
 	if name != fsm.DefaultNamespaceName {
 		rs := g.namespaces().Named(name)
 		if rs == nil { // Another node may have created it a moment ago.
@@ -154,6 +155,8 @@ func (g *Gate) namespaces() *access.Rules {
 	rs, _, _ := g.published()
 	return rs
 }
+
+func (g *Gate) hasSeveralNamespaces() bool { return len(g.namespaces().Namespaces) > 1 }
 
 // stateOf returns the access rules for the namespace of a request. For a deleted namespace, it returns those of the
 // default one, and checkNamespace refuses the call.

@@ -69,6 +69,7 @@ func (g *Globals) Connect(ctx context.Context, log pawl.Option) (_ *pawl.Client,
 	}
 	switch {
 	case err == nil:
+		g.ReportedNamespace = c.ReportedNamespace
 		return c, nil
 	case !errors.As(err, &silent):
 		return nil, &UsageError{errors.Unwrap(err)}

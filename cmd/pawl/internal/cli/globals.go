@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"os"
 	"time"
 
@@ -29,6 +30,9 @@ type Globals struct {
 	Unaddressed error
 	// Answer is the response that a command has printed. The hints are derived from it.
 	Answer any
+	// ReportedNamespace returns the namespace in which the cluster has served the command, or "". It is nil until the
+	// command has connected.
+	ReportedNamespace func() string
 }
 
 // AddFlags adds the global flags to root. Their values are validated, and the cluster is selected, before any command
@@ -72,6 +76,7 @@ func (g *Globals) AddFlags(root *cobra.Command) {
 		var invalid error
 		g.Credentials, invalid = credentialsOf(cmd, d)
 		g.destination, g.Address, g.Unaddressed = d, d.Address, cmp.Or(err, invalid)
+		root.SetContext(context.WithValue(cmd.Context(), globalsKey{}, g))
 		root.SetErr(KeepingSelection(cmd, root.ErrOrStderr()))
 		if s, ok := cmd.OutOrStdout().(*Screen); ok {
 			s.colour = !g.JSON() && wantsColour(s)

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"io"
 	"regexp"
 	"strings"
@@ -18,26 +19,39 @@ var (
 )
 
 // selection returns the flags that make another command use the same context and namespace, as pairs of name and value.
-// It does not rely on variables, because they may have been set for one command.
+// It does not rely on variables or on the caller's account, because they may have been set for one command.
 func selection(cmd *cobra.Command) (flags [][2]string) {
 	d, err := DestinationOf(cmd)
 	if err == nil && (d.From == "--context" || d.From == "PAWL_CONTEXT") {
 		flags = append(flags, [2]string{"--context", ShellWord(d.Context)})
 	}
-	if name, _, err := NamespaceOf(cmd, d); err == nil && name != "" {
+	name, _, err := NamespaceOf(cmd, d)
+	if name = cmp.Or(name, reportedNamespace(cmd)); err == nil && name != "" {
 		flags = append(flags, [2]string{"--namespace", name})
 	}
 	return flags
 }
 
-// addFlags adds each flag to the commands in a message that lack it.
-func addFlags(commands *regexp.Regexp, message string, flags [][2]string) string {
-	if len(flags) == 0 {
+// globalsKey finds the Globals in the context of the root command.
+type globalsKey struct{}
+
+func reportedNamespace(cmd *cobra.Command) string {
+	if ctx := cmd.Root().Context(); ctx != nil {
+		if g, ok := ctx.Value(globalsKey{}).(*Globals); ok && g.ReportedNamespace != nil {
+			return g.ReportedNamespace()
+		}
+	}
+	return ""
+}
+
+// addFlags adds each flag of the selection to the commands in a message that lack it.
+func addFlags(commands *regexp.Regexp, message string, cmd *cobra.Command) string {
+	if !strings.Contains(message, "pawl ") {
 		return message
 	}
 	return commands.ReplaceAllStringFunc(message, func(command string) string {
 		program := "pawl"
-		for _, flag := range flags {
+		for _, flag := range selection(cmd) {
 			if !strings.Contains(command, " "+flag[0]+" ") {
 				program += " " + flag[0] + " " + flag[1]
 			}
@@ -49,26 +63,23 @@ func addFlags(commands *regexp.Regexp, message string, flags [][2]string) string
 // KeepSelection adds the user's context and namespace to the commands that a message suggests. Standard error does that
 // by itself for quoted commands.
 func KeepSelection(cmd *cobra.Command, message string) string {
-	return addFlags(anyCommand, message, selection(cmd))
+	return addFlags(anyCommand, message, cmd)
 }
 
 // KeepingSelection returns a writer that adds the user's context and namespace to quoted commands. Do not print payloads
 // with it.
 func KeepingSelection(cmd *cobra.Command, to io.Writer) io.Writer {
-	if flags := selection(cmd); flags != nil {
-		return suggestionWriter{to, flags}
-	}
-	return to
+	return suggestionWriter{to, cmd}
 }
 
 type suggestionWriter struct {
-	to    io.Writer
-	flags [][2]string
+	to  io.Writer
+	cmd *cobra.Command
 }
 
 // Write implements io.Writer.
 func (w suggestionWriter) Write(p []byte) (int, error) {
-	if _, err := io.WriteString(w.to, addFlags(quotedCommand, string(p), w.flags)); err != nil {
+	if _, err := io.WriteString(w.to, addFlags(quotedCommand, string(p), w.cmd)); err != nil {
 		return 0, err
 	}
 	return len(p), nil

@@ -64,6 +64,7 @@ The exit code is 0 if there are no problems, 10 if there are only warnings, and
 
 // printDoctorReport prints a report, and returns an error that carries the matching exit code.
 func printDoctorReport(cmd *cobra.Command, g *cli.Globals, r *doctor.Report) error {
+	g.ReportedNamespace = func() string { return r.Namespace }
 	for _, findings := range [][]doctor.Finding{r.Findings, r.Advice} {
 		for i := range findings {
 			findings[i].Fix = cli.KeepSelection(cmd, findings[i].Fix)
