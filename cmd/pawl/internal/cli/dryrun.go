@@ -51,6 +51,11 @@ func (g *Globals) Change(cmd *cobra.Command, effect EffectFunc, req proto.Messag
 // DryRun prints the effect of each request without sending it.
 func (g *Globals) DryRun(cmd *cobra.Command, effect EffectFunc, requests ...proto.Message) error {
 	return g.Call(cmd, func(ctx context.Context, c *pawl.Client) (err error) {
+		if g.Namespace() == "" { // An effect may need no call, but the suggested command must name the account's namespace.
+			if _, err := HasFeature(ctx, c, "namespaces"); err != nil {
+				return err
+			}
+		}
 		effects := make([]string, len(requests))
 		for i, req := range requests {
 			if effects[i], err = effect(ctx, c, req); err != nil {
