@@ -15,6 +15,13 @@ from pawl.api.v1.worker_pb2 import ListWorkersRequest
 from pawl.testing import Sandbox
 
 
+@pytest.fixture(scope="module")
+def cluster() -> Iterator[Cluster]:
+    """Replaces the shared node, where a second namespace would change the advice that other tests read."""
+    with Cluster(nodes=1) as running:
+        yield running
+
+
 @pawl.function
 def sleeper() -> None:
     pawl.sleep(3600)
