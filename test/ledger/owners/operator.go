@@ -37,7 +37,7 @@ type operator struct {
 func newOperator(config Config, seed uint64) *operator {
 	return &operator{
 		cluster: cluster{Config: config, seed: seed, forwardOnly: seed%2 == 0, ledger: ledger{expected: map[effect]*release{}}, running: map[*release]func(){}},
-		model:   model{current: map[string]*release{}, claims: map[string]string{}},
+		model:   newModel(),
 		Rand:    rand.New(rand.NewPCG(seed, 'o')), drained: map[*release]bool{}, covered: map[string]bool{},
 	}
 }

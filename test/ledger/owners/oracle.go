@@ -11,6 +11,20 @@ type model struct {
 	current map[string]*release
 	// claims maps a step to the application with builds that owns it.
 	claims map[string]string
+	// takeovers lists the applications from which each claimed step was taken, the most recent last.
+	takeovers map[string][]takeover
+	// deployments counts the calls of deploy. deployedAt has that count for the last deployment of each release.
+	deployments int
+	deployedAt  map[*release]int
+}
+
+type takeover struct {
+	from       string
+	deployment int
+}
+
+func newModel() model {
+	return model{current: map[string]*release{}, claims: map[string]string{}, takeovers: map[string][]takeover{}, deployedAt: map[*release]int{}}
 }
 
 // owner returns the release that receives the new outside calls of a step, or nil.
@@ -28,21 +42,42 @@ func (m *model) owner(step string) *release {
 // without owning it stays private.
 func (m *model) deploy(r *release, take bool) (private []string) {
 	previous := m.current[r.app]
+	m.deployments++
 	for _, step := range stepNames {
 		switch owner := m.owner(step); {
 		case r.app == program:
 		case !r.declares(step):
 			if m.claims[step] == r.app {
-				delete(m.claims, step)
+				m.giveUp(r, step)
 			}
 		case take, owner == nil && (previous == nil || !previous.declares(step)):
+			if from := m.claims[step]; from != "" && from != r.app {
+				m.takeovers[step] = append(m.takeovers[step], takeover{from, m.deployments})
+			}
 			m.claims[step] = r.app
 		case owner != nil && owner.app != r.app:
 			private = append(private, step)
 		}
 	}
-	m.current[r.app] = r
+	m.current[r.app], m.deployedAt[r] = r, m.deployments
 	return private
+}
+
+// giveUp ends the claim on a step that r lacks. A rollback to a release from before the step was taken returns it to the
+// most recent former owner that still declares it.
+func (m *model) giveUp(r *release, step string) {
+	takeovers := m.takeovers[step]
+	delete(m.claims, step)
+	delete(m.takeovers, step)
+	if at, isRollback := m.deployedAt[r]; !isRollback || len(takeovers) == 0 || at > takeovers[len(takeovers)-1].deployment {
+		return
+	}
+	for i, t := range slices.Backward(takeovers) {
+		if t.from != r.app && m.current[t.from].declares(step) {
+			m.claims[step], m.takeovers[step] = t.from, takeovers[:i]
+			return
+		}
+	}
 }
 
 // successor returns the release that continues the work of r. Only the program replaces its older code.
