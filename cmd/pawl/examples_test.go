@@ -26,7 +26,7 @@ const clone = "../.."
 func TestQuickStartsRun(t *testing.T) {
 	seed.SkipIfShort(t)
 	for name := range strings.FieldsSeq(*quickStarts) {
-		t.Run(name, func(t *testing.T) { typePage(t, "quickstart/json", "examples/quickstart/"+name) })
+		t.Run(name, func(t *testing.T) { typePage(t, "first-hour", "examples/quickstart/"+name) })
 	}
 }
 
@@ -51,13 +51,8 @@ func TestDeploymentTutorialRuns(t *testing.T) {
 	typePage(t, "deploying", ".")
 }
 
-func TestFirstHourRuns(t *testing.T) {
-	seed.SkipIfShort(t)
-	typePage(t, "first-hour", "")
-}
-
 func TestPagesShowTheFilesOfTheirExamples(t *testing.T) {
-	pages := []string{"tutorial", "quickstart/json"}
+	pages := []string{"tutorial", "first-hour"}
 	for _, name := range pagesIn(t, "examples") {
 		pages = append(pages, "examples/"+name)
 	}

@@ -29,11 +29,11 @@ var redirects = map[string]string{
 	"/docs/examples/approval-json":          "/docs/examples/approval#in-json",
 	"/docs/examples/fanout-json":            "/docs/examples/fanout#in-json",
 	"/docs/examples/saga-json":              "/docs/examples/saga#in-json",
-	"/docs/quickstart/conductor-go":         "/docs/quickstart/json#go",
-	"/docs/quickstart/conductor-java":       "/docs/quickstart/json#java",
-	"/docs/quickstart/conductor-python":     "/docs/quickstart/json#python",
-	"/docs/quickstart/conductor-typescript": "/docs/quickstart/json#typescript",
-	"/docs/quickstart/go-json":              "/docs/quickstart/json#go",
+	"/docs/quickstart/conductor-go":         "/docs/first-hour#go",
+	"/docs/quickstart/conductor-java":       "/docs/first-hour#java",
+	"/docs/quickstart/conductor-python":     "/docs/first-hour#python",
+	"/docs/quickstart/conductor-typescript": "/docs/first-hour#typescript",
+	"/docs/quickstart/go-json":              "/docs/first-hour#go",
 
 	"/docs/alerts#testing":              "/docs/internals/monitoring#testing",
 	"/docs/chaos#archived-history":      "/docs/internals/chaos#archived-history",
@@ -158,7 +158,10 @@ var redirects = map[string]string{
 
 	"/docs/functions#rolling-back": "/docs/changing-code#rolling-back",
 
-	"/docs/quickstart/json#next": "/docs/workflow-language",
+	"/docs/quickstart/json":         "/docs/first-hour",
+	"/docs/first-hour#next":         "/docs/workflow-language",
+	"/docs/first-hour#the-worker":   "/docs/first-hour#run-a-worker",
+	"/docs/first-hour#the-workflow": "/docs/first-hour#write-a-workflow",
 
 	"/docs/guarantees":                                "/docs/idempotency",
 	"/docs/idempotency#how-this-is-tested":            "/docs/internals/sdk-checks#the-ledger-test",
