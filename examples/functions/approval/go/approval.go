@@ -30,7 +30,7 @@ var (
 )
 
 // ApproveExpense returns "paid", "rejected" or "expired".
-var ApproveExpense = pawl.NewFunction("approve_expense", func(c *pawl.Context, e Expense) (string, error) {
+var ApproveExpense = pawl.NewDurable("approve_expense", func(c *pawl.Context, e Expense) (string, error) {
 	NotifyManager.Must(c, e)
 	pawl.SetState(c, map[string]string{"stage": "waiting"})
 	decision, err := pawl.WaitFor[struct{ Approved bool }](c, "decision", pawl.Timeout(72*time.Hour))
@@ -46,4 +46,4 @@ var ApproveExpense = pawl.NewFunction("approve_expense", func(c *pawl.Context, e
 	}
 	pawl.SetState(c, map[string]string{"stage": stage})
 	return stage, nil
-}, pawl.StrictFunction())
+})

@@ -26,7 +26,7 @@ def pay(employee: str, cents: int) -> None:
     log.info("paid %d cents to %s with the key %s", cents, employee, key)
 
 
-@pawl.function(strict=True)
+@pawl.durable
 def approve_expense(employee: str, cents: int) -> str:
     notify_manager(employee, cents)
     pawl.set_state(stage="waiting")

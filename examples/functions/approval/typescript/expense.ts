@@ -10,12 +10,12 @@ export const notifyManager = pawl.step('notify_manager', ({ employee, cents }: E
   pawl.log.info(`${employee} asks for ${cents} cents`)
 })
 
-export const pay = pawl.step('pay', { strict: true }, ({ cents }: Expense) => {
+export const pay = pawl.step('pay', ({ cents }: Expense) => {
   // All attempts have the same key.
   pawl.log.info(`paid ${cents} cents with the key ${pawl.attempt().idempotencyKey}`)
 })
 
-export const approveExpense = pawl.fn('approve_expense', { strict: true }, async (expense: Expense) => {
+export const approveExpense = pawl.durableFn('approve_expense', async (expense: Expense) => {
   await notifyManager(expense)
   pawl.setState({ stage: 'waiting' })
   let stage

@@ -18,8 +18,8 @@ var Resize = pawl.NewStep("resize", func(_ context.Context, image string) (strin
 })
 
 // ResizeAll resizes at most ten images at once, and returns the thumbnails in the order of the images.
-var ResizeAll = pawl.NewFunction("resize_all", func(c *pawl.Context, album Album) ([]string, error) {
+var ResizeAll = pawl.NewDurable("resize_all", func(c *pawl.Context, album Album) ([]string, error) {
 	return pawl.Each(c, album.Images, 10, func(c *pawl.Context, image string) (string, error) {
 		return Resize.Call(c, image)
 	})
-}, pawl.StrictFunction())
+})

@@ -9,7 +9,7 @@ def resize(image: str) -> str:
     return f"thumbnails/{image}"
 
 
-@pawl.function(strict=True)
+@pawl.durable
 def resize_all(images: list[str]) -> list[str]:
     """Resizes at most ten images at once, and returns the thumbnails in the order of the images."""
     return pawl.each(resize, images, limit=10)

@@ -4,6 +4,6 @@ import * as pawl from '@pawlhq/sdk'
 export const resize = pawl.step('resize', (image: string) => `thumbnails/${image}`)
 
 // Each image is retried separately. The results have the order of the images.
-export const resizeAll = pawl.fn('resize_all', { strict: true }, async (album: { images: string[] }) => {
+export const resizeAll = pawl.durableFn('resize_all', async (album: { images: string[] }) => {
   return pawl.each(album.images, resize, { limit: 10 })
 })

@@ -34,7 +34,7 @@ var (
 			return "", pawl.Terminal(errors.New("the card was declined")) // not retried
 		}
 		return "paid", nil
-	}, pawl.Strict(), pawl.CompensatedBy(RefundCard))
+	}, pawl.CompensatedBy(RefundCard))
 	// RefundCard also runs after a failed charge, so it must succeed if there is nothing to refund.
 	RefundCard = pawl.NewStep("refund_card", func(ctx context.Context, _ Trip) (struct{}, error) {
 		attempt, _ := pawl.AttemptOf(ctx)
@@ -50,12 +50,12 @@ func cancel(_ context.Context, booking string) (struct{}, error) {
 	return struct{}{}, nil
 }
 
-// BookTrip books and pays for a trip. If a step fails, the compensations run, newest first.
-var BookTrip = pawl.NewFunction("book_trip", func(c *pawl.Context, trip Trip) (Bookings, error) {
+// BookTrip books and pays for a trip. If the function fails, the compensations run, newest first.
+var BookTrip = pawl.NewDurable("book_trip", func(c *pawl.Context, trip Trip) (Bookings, error) {
 	flight := BookFlight.Must(c, trip)
 	pawl.Compensate(c, CancelFlight, flight)
 	hotel := BookHotel.Must(c, trip)
 	pawl.Compensate(c, CancelHotel, hotel)
 	ChargeCard.Must(c, trip)
 	return Bookings{Flight: flight, Hotel: hotel}, nil
-}, pawl.StrictFunction())
+})

@@ -41,9 +41,9 @@ def cancel_hotel(booking: str) -> None:
     log.info("canceled the %s", booking)
 
 
-@pawl.function(strict=True)
+@pawl.durable
 def book_trip(traveller: str, city: str) -> dict[str, str]:
-    """If a step fails, the compensations run, newest first."""
+    """If the function fails, the compensations run, newest first."""
     flight = book_flight(traveller, city)
     pawl.compensate(cancel_flight, flight)
     hotel = book_hotel(traveller, city)

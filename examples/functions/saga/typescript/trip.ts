@@ -16,13 +16,13 @@ export const refundCard = pawl.step('refund_card', () => {
   pawl.log.info(`refunded any charge with the key ${pawl.attempt().compensatedKey}`)
 })
 
-export const chargeCard = pawl.step('charge_card', { strict: true, compensation: refundCard }, (trip: Trip) => {
+export const chargeCard = pawl.step('charge_card', { compensation: refundCard }, (trip: Trip) => {
   if (trip.traveller === 'Mallory') throw new pawl.Terminal('the card was declined') // not retried
   return 'paid'
 })
 
-// If a step fails or the execution is canceled, the registered compensations run, newest first.
-export const bookTrip = pawl.fn('book_trip', { strict: true }, async (trip: Trip) => {
+// If the function fails or is canceled, the registered compensations run, newest first.
+export const bookTrip = pawl.durableFn('book_trip', async (trip: Trip) => {
   const flight = await bookFlight(trip)
   pawl.compensate(cancelFlight, flight)
   const hotel = await bookHotel(trip)
