@@ -31,7 +31,7 @@ func TestWhySuggestsCommandsForAFailedExecution(t *testing.T) {
 	d.want(0, "definition apply "+write(t, "pay.json", `{"name":"pay","version":1,"tasks":[{"name":"card","taskReferenceName":"card","type":"WAIT"}]}`))
 	d.document("execution start pay")
 	d.want(0, "task update --execution $executionId --ref card --status FAILED_WITH_TERMINAL_ERROR --reason declined")
-	d.until("execution get $executionId", "FAILED")
+	d.untilStatus("$executionId", "FAILED")
 	why := d.want(0, "execution why $executionId", "declined")
 	if !strings.HasPrefix(why.out, "The execution is FAILED.") {
 		t.Errorf("got %s, want the status first", why.out)

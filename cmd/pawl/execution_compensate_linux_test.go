@@ -28,7 +28,7 @@ func TestCompensateWarnsBeforeItUndoesEarlierRounds(t *testing.T) {
 	const compensate, warning = "execution compensate $executionId", "2 compensations of earlier rounds"
 	wantRefunds := func(want int32) {
 		t.Helper()
-		d.until("execution get $executionId", "FAILED")
+		d.untilStatus("$executionId", "FAILED")
 		if got := refunds.Swap(0); got != want {
 			t.Fatalf("got %d refunds, want %d", got, want)
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"regexp"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -17,6 +18,13 @@ import (
 func (d *desk) until(line, text string) {
 	d.t.Helper()
 	testwait.Until(d.t, "pawl "+line+" prints "+text, func() bool { return strings.Contains(d.want(0, line).out, text) })
+}
+
+// untilStatus waits for the status of an execution. It ignores the statuses of its tasks, which the same output lists.
+func (d *desk) untilStatus(id, status string) {
+	d.t.Helper()
+	line := regexp.MustCompile(`(?m)^status +` + status)
+	testwait.Until(d.t, id+" is "+status, func() bool { return line.MatchString(d.want(0, "execution get "+id).out) })
 }
 
 func TestCommandsForFunctions(t *testing.T) {
@@ -62,7 +70,7 @@ func TestCommandsForFunctions(t *testing.T) {
 
 	d.want(cli.ExitRefused, "execution rerun $executionId --from nothing", `no task with the reference name "nothing"`)
 	d.want(0, "execution rerun $executionId --from book__2")
-	d.until("execution get $executionId", "COMPLETED")
+	d.untilStatus("$executionId", "COMPLETED")
 	if booked.Load() != 3 {
 		t.Errorf("got %d bookings after the rerun, want 3", booked.Load())
 	}

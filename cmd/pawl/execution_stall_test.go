@@ -49,7 +49,7 @@ func TestOperatorsSeeAndEndStalledFunctions(t *testing.T) {
 	d.want(0, "execution cancel --force --query 'stalled = true' --dry-run", "$executionId")
 	d.want(0, "execution get $executionId", "RUNNING, stalled")
 	d.want(0, "execution cancel --force --query 'stalled = true' --request-id once", "$executionId  canceled")
-	d.until("execution get $executionId", "TERMINATED")
+	d.untilStatus("$executionId", "TERMINATED")
 	if got := d.want(0, "execution list -q --stalled").out; got != "" {
 		t.Errorf("got the stalled executions %q, want none", got)
 	}

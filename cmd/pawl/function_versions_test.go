@@ -30,7 +30,7 @@ func TestRollbackOfAFunctionIsReportedAndCanBeCompleted(t *testing.T) {
 
 	d.want(0, "definition delete pay --version 2")
 	d.want(0, "execution upgrade --version 1 --query 'workflowType = pay AND version = 2 AND status = RUNNING'")
-	d.until("execution get $id", "COMPLETED")
+	d.untilStatus("$id", "COMPLETED")
 	d.lacks(`execution start pay --wait --input '{"card":"visa"}'`, "visa")
 }
 
