@@ -1589,6 +1589,9 @@ type TriggerKinds = command.TriggerKinds
 // Triggers is [command.Triggers].
 const Triggers = command.Triggers
 
+// TruncateTo is [command.TruncateTo].
+func TruncateTo(reason string, n int) string { return command.TruncateTo(reason, n) }
+
 // Unproven is [command.Unproven].
 const Unproven = command.Unproven
 

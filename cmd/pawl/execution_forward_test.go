@@ -3,7 +3,9 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"regexp"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -110,7 +112,7 @@ func TestWhyNamesTheRetryOfAllExecutionsAtAStuckStep(t *testing.T) {
 	d.wantNoAdvice("$executionId")
 	d.fixed.Store(true)
 	d.want(0, "execution retry $executionId", "retried")
-	d.until("execution get $executionId", "COMPLETED")
+	d.untilStatus("$executionId", "COMPLETED")
 }
 
 func TestRetryListsTheCallsThatResolveDecides(t *testing.T) {
@@ -141,7 +143,7 @@ func TestRetryListsTheCallsThatResolveDecides(t *testing.T) {
 	d.document(`execution resolve $b --call wire --result '{"result":"r-2"}'`)
 	d.until("execution get $b", `{"result":"r-2"}`)
 	d.want(0, "execution resolve $c --call wire --error 'no account'", "failed wire")
-	d.until("execution get $c", "FAILED")
+	d.untilStatus("$c", "FAILED")
 	d.want(0, "execution why $c", "no account", "--not-happened")
 	d.wantNoAdvice("$c", "execution retry")
 	for _, operation := range []string{"retry", "restart", "rerun", "compensate", "compensate --dry-run"} {
@@ -178,4 +180,19 @@ func TestCancelNamesTheCompensationThatItWaitsFor(t *testing.T) {
 			t.Errorf("got %q, want canceled", r.out)
 		}
 	}
+}
+
+func TestWhyNamesTheLineAtWhichTheCodeWaits(t *testing.T) {
+	d := newDesk(t)
+	_, _, line, _ := runtime.Caller(0)
+	approval := pawl.NewDurable("approval", func(c *pawl.Context, _ struct{}) (bool, error) { return pawl.WaitFor[bool](c, "approved") })
+	expense := pawl.NewDurable("expense", func(c *pawl.Context, in struct{}) (bool, error) { return approval.Call(c, in) })
+	w := pawl.NewWorker(d.cluster.Client)
+	w.Add(approval, expense)
+	d.cluster.Work(w)
+	d.until("definition list", "approval")
+	d.until("definition list", "expense")
+	d.document("execution start expense")
+	d.until("execution why $executionId", fmt.Sprint("signal at execution_forward_test.go:", line+1))
+	d.want(0, "execution why $executionId", fmt.Sprint("child at execution_forward_test.go:", line+2))
 }

@@ -227,6 +227,9 @@ func (c *AdvanceFunction) validate() *Rejection {
 		if c.Calls[i].RaiseErrors && c.Rules != Rules06 {
 			return BadField("calls.raise_errors", "requires the rules V0_6")
 		}
+		if c.Calls[i].Location != "" && c.Rules != Rules06 {
+			return BadField("calls.location", "requires the rules V0_6")
+		}
 		if c.Calls[i].Local && c.Then != ThenRun {
 			return BadField("calls.local", "cannot be set in a report that ends the function's lease")
 		}

@@ -62,6 +62,8 @@ type Call struct {
 	Own, OwnCompensation bool
 	// RaiseErrors means that a forward-only function receives every error of the call.
 	RaiseErrors bool
+	// Location is the source line at which a forward-only function makes the call. It may be empty.
+	Location string
 }
 
 // MayShare reports whether the input of the call is for a worker. State itself interprets the inputs of other calls.
@@ -166,6 +168,7 @@ func (c *Call) Fields(f *store.Codec) {
 	f.Flag(160, &c.Own)
 	f.Flag(161, &c.OwnCompensation)
 	f.Flag(200, &c.RaiseErrors)
+	store.Str(f, 201, &c.Location)
 }
 
 // Validate checks the fields of the call, and that its kind allows them.
@@ -192,7 +195,7 @@ func (c *Call) Validate() *Rejection {
 	}
 	return FirstRejection(CheckName("calls.ref", c.Ref, true), CheckName("calls.name", c.Name, true), checkObject("calls.input", c.Input),
 		CheckName("calls.compensated_by", c.CompensatedBy, false), CheckName("calls.replaces", c.Replaces, false), c.validateDelta(), c.validateOptions(), c.validateReception(),
-		c.validateInline(), c.validateBranch(), c.validateKeyOptions(), c.validateMayRepeat())
+		c.validateInline(), c.validateBranch(), c.validateKeyOptions(), c.validateMayRepeat(), CheckName("calls.location", c.Location, false))
 }
 
 func (c *Call) validateDelta() *Rejection {

@@ -42,6 +42,7 @@ var unmaskedFields = map[string]string{
 	"AdvanceFunction.Calls.MayRepeat":     callName,
 	"AdvanceFunction.Calls.Key":           callName,
 	"AdvanceFunction.Calls.Domain":        callName,
+	"AdvanceFunction.Calls.Location":      "it is a file name and a line number",
 	"AdvanceFunction.Unhandled":           callName,
 	"AdvanceFunction.Interrupts":          callName,
 	"AdvanceFunction.Notes.Ref":           callName,

@@ -61,6 +61,9 @@ func (c *chaos) useForwardRules(e *state.Execution, b *command.AdvanceFunction) 
 	for i := range b.Calls {
 		x := &b.Calls[i]
 		x.Strict, x.RaiseErrors = x.Kind.HasEffect(), x.Kind.HasEffect() && c.r.IntN(4) == 0
+		if !command.IsStepKind(x.Kind) {
+			x.Location = fmt.Sprint("order.py:", i+1)
+		}
 		if (x.StartsExecution() || command.IsStepKind(x.Kind)) && c.r.IntN(3) == 0 {
 			x.Key = fmt.Sprint("k", c.r.IntN(3))
 		}

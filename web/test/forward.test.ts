@@ -75,6 +75,7 @@ test('the Start dialog has a form, and shows a rejection at its field', async ({
   await fill(dialog, { 'order.speed': 'express' })
   await button(dialog, 'Start').click()
   await expect(row(page, 'answer')).toBeVisible()
+  await expect(notice(page, 'Why it is waiting')).toContainText(/answer at \w+\.py:\d+: /)
   await expect(commands(page)).toHaveText(['Signal', 'Pause', 'Upgrade', 'Cancel', 'Terminate'])
   await act(page, 'Signal', { Payload: '"yes"' })
   await expect(card(page, 'Data')).toContainText('express to 12345: yes')

@@ -32,6 +32,8 @@ type Reason struct {
 	Function string
 	// Remedy is set for a stall or an unknown outcome of a forward-only execution.
 	Remedy *Remedy
+	// Location is the source line that has made the waiting call, if the SDK has reported it.
+	Location string
 }
 
 // IsLastingStall reports whether r describes a stall that probably needs a deployment or an operator. After any other

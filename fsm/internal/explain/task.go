@@ -19,6 +19,7 @@ func (x *Explainer) Task(e *state.Execution, t *state.Task) {
 		x.ended(e, t, st)
 		return
 	}
+	first := len(x.Reasons)
 	switch {
 	case x.stalled(e, t), x.earlierCall(t):
 	case t.Job != state.JobNone:
@@ -33,6 +34,9 @@ func (x *Explainer) Task(e *state.Execution, t *state.Task) {
 		x.parked(e, t)
 	default:
 		x.waiting(e, t)
+	}
+	if e.IsCall(t) && first < len(x.Reasons) {
+		x.Reasons[first].Location = x.S.CallOf(t).Call.Options().Forward.Location
 	}
 	if x.S.Questions.Has(t.ID) {
 		x.say(WhySchema, "The task's output is being validated against its schema.")

@@ -150,7 +150,7 @@ func newReportedCall(s *state.State, r *state.Run, c *command.Call, input state.
 
 // optionsOfCall returns the options to store for a new call.
 func optionsOfCall(s *state.State, c *command.Call) *state.CallOptions {
-	o := state.CallOptions{Domain: c.Domain, Conflict: c.Conflict}
+	o := state.CallOptions{Domain: c.Domain, Conflict: c.Conflict, Forward: state.ForwardCall{Location: c.Location}}
 	if c.Kind.HasEffect() {
 		o.Key, o.Forward.RaiseErrors = c.Key, c.RaiseErrors
 	}

@@ -50,6 +50,7 @@ type ForwardCall struct {
 	Clock       types.Millis       // as in command.AdvanceFunction
 	Verdict     command.Resolution // ResolveHappened, ResolveNotHappened or 0
 	EarlierKey  string             // the idempotency key of the call of an earlier round that has done this work
+	Location    string             // as in command.Call
 	RaiseErrors bool
 	MustPark    bool // the last attempt has set command.FailTask.Park, and the call is not parked yet
 	// These flags describe the unsuccessful end of the call's last child; see function.noteChildEnd.
@@ -67,4 +68,5 @@ func (x *ForwardCall) fields(f *store.Codec) {
 	f.Flag(207, &x.ChildUnfinished)
 	store.Str(f, 208, &x.EarlierKey)
 	f.Flag(209, &x.MustPark)
+	store.Str(f, 210, &x.Location)
 }

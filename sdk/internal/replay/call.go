@@ -105,6 +105,7 @@ var noOptions Options
 func (m *Machine) makeCall(f *Future) {
 	m.adopt(m.current, f)
 	if !m.match(f) {
+		m.locate(f.call)
 		m.add(f)
 		m.noteAdded(f.call, nil)
 	} else if m.trace != nil {

@@ -2,7 +2,9 @@ package replay
 
 import (
 	"maps"
+	"path"
 	"slices"
+	"strconv"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
@@ -18,6 +20,17 @@ func (m *Machine) advice(classic, forwardOnly string) string {
 		return forwardOnly
 	}
 	return classic
+}
+
+// locate sets the source line of a new call. It skips steps, because they are frequent and a stack walk is slow.
+func (m *Machine) locate(call *apiv1.NewCall) {
+	if !m.forwardOnly() || isInstant(call.Kind) || call.Kind == apiv1.CallKind_CALL_KIND_STEP {
+		return
+	}
+	for frame := range UserFrames {
+		call.Location = path.Base(frame.File) + ":" + strconv.Itoa(frame.Line)
+		return
+	}
 }
 
 // UnreadErrors returns the branches that have ended with an error that no code has read, oldest first.

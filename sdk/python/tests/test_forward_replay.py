@@ -363,3 +363,26 @@ def test_a_compensation_that_is_declared_later_names_its_step() -> None:
 def test_invalid_options_are_rejected(declare: Any, message: str) -> None:
     with pytest.raises((TypeError, ValueError), match=message):
         declare()
+
+
+def waits_for_a_signal() -> None:
+    pawl.wait_for("paid")
+
+
+def waits_for_a_child() -> None:
+    child(1)
+
+
+async def sleeps_with_asyncio() -> None:
+    await asyncio.sleep(60)
+
+
+async def sleeps_in_a_task() -> None:
+    await asyncio.gather(asyncio.sleep(60))
+
+
+@pytest.mark.parametrize("body", [waits_for_a_signal, waits_for_a_child, sleeps_with_asyncio, sleeps_in_a_task])
+def test_a_wait_reports_its_source_line(body: Any) -> None:
+    line = f"test_forward_replay.py:{body.__code__.co_firstlineno + 1}"
+    assert [call.location for call in forward(body).calls.values()] == [line]
+    assert [call.location for call in Execution(body).calls.values()] == [""]

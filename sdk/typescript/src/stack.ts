@@ -14,6 +14,13 @@ export function callerOf(callee: (...args: never[]) => unknown): string {
   return (/\((.*)\)$/.exec(frame)?.[1] ?? frame.replace(/^\s*at (async )?/, '')).replace(/^file:\/\//, '')
 }
 
+/** Returns the application's innermost line as FILE:LINE, or an empty string if it is unknown. */
+export function callingLine(): string {
+  if (sdkDirectory === undefined) return ''
+  const frame = applicationFrames(new Error().stack).find((line) => !line.includes('node_modules'))
+  return /([^\\/]+:\d+):\d+\)?$/.exec(frame ?? '')?.[1] ?? ''
+}
+
 /** Returns a heading followed by an error's frames. To fit the limit, it drops library frames and then outer frames. */
 export function formatStack(heading: string, error: Error): string {
   const frames = applicationFrames(String(error.stack).replace(error.message, ''))

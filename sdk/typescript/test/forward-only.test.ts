@@ -350,3 +350,16 @@ test('declarations refuse the options of the other kind of function', () => {
   ]
   for (const [declare, message] of cases) assert.throws(declare, message)
 })
+
+test('a wait reports its source line', async (t) => {
+  const lines: unknown[] = []
+  const here = () => lines.push(/([\w.-]+:\d+):\d+\)?$/.exec(String(new Error().stack).split('\n')[2]!)?.[1])
+  const approval = pawl.durableFn('located_approval', async () => (here(), await pawl.waitFor('approved')))
+  const expense = pawl.durableFn('located_expense', async () => (here(), await approval()))
+  await serve(t)
+  const { id } = await kit.start(expense, undefined)
+  const reasons = async () => (await kit.client.api.executions.explain({ id })).reasons
+  await until(async () => (await reasons()).some(({ kind }) => kind === 'signal'))
+  const locations = (await reasons()).flatMap(({ location }) => location || [])
+  assert.deepEqual(locations, [...new Set(lines)])
+})

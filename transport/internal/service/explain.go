@@ -75,7 +75,7 @@ func waitReason(r *fsm.Reason) *apiv1.WaitReason {
 	m := &apiv1.WaitReason{
 		TaskId: r.Task.String(), Ref: r.Ref, Kind: r.Kind, Text: wire.ValidText(r.Text), Depth: int32(r.Depth),
 		Until: wire.Timestamp(r.Until), Count: int64(r.Count), Queue: string(r.Queue), TaskType: r.Type,
-		Policy: r.Policy, Key: wire.ValidText(r.Key), Remedy: remedyOf(r),
+		Policy: r.Policy, Key: wire.ValidText(r.Key), Remedy: remedyOf(r), Location: r.Location,
 	}
 	for _, id := range r.Of {
 		m.Of = append(m.Of, id.String())

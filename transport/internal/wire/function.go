@@ -79,7 +79,7 @@ func commandCall(x *apiv1.NewCall) (c fsm.Call, err error) {
 		Shielded: x.Shielded, Interrupted: x.Interrupted, CompensatedBy: x.CompensatedBy, Replaces: x.Replaces,
 		Key: x.Key, Domain: x.Domain, Child: x.Child, Rejects: x.Rejects, Validated: x.Validated, Inline: x.Inline,
 		Branch: commandBranch(x), Strict: x.Strict, Repeats: x.Repeats, Conflict: fsm.KeyConflict(x.Conflict),
-		MayRepeat: x.MayRepeat, MovedValue: x.MovedValue, RaiseErrors: x.RaiseErrors,
+		MayRepeat: x.MayRepeat, MovedValue: x.MovedValue, RaiseErrors: x.RaiseErrors, Location: fsm.TruncateTo(x.Location, fsm.MaxName),
 	}
 	if x.Conflict < apiv1.NewCall_JOIN || x.Conflict > apiv1.NewCall_FAIL_IF_RUNNING {
 		return c, BadField("calls.conflict", "must be JOIN, FAIL or FAIL_IF_RUNNING")

@@ -63,13 +63,19 @@ function WaitReasons({ reasons = [], execution = {} }: WhyProps) {
         {reasons
           .toSorted((a, b) => troubled(b) - troubled(a))
           .slice(0, most)
-          .map(({ taskId, ref, text, until, queue, kind, policy, key }) => (
+          .map(({ taskId, ref, text, until, queue, kind, policy, key, location }) => (
             <li>
               {ref && (
                 <>
                   <a href={taskHref(taskId)}>
                     {ref === '$function' ? 'Function' : ref === '$request' ? 'Request' : ref}
                   </a>
+                  {location && (
+                    <>
+                      {' at '}
+                      <code title="The line when the call was made">{location}</code>
+                    </>
+                  )}
                   :{' '}
                 </>
               )}

@@ -215,6 +215,9 @@ func printWhy(ctx context.Context, cmd *cobra.Command, c *pawl.Client, id string
 	remedies.width -= indent
 	for _, r := range others {
 		heading := strings.Repeat("> ", int(r.Depth)) + cmp.Or(cli.OneLine(r.Ref), "execution") + ": " + r.Kind
+		if r.Location != "" {
+			heading += " at " + cli.OneLine(r.Location)
+		}
 		if until := cli.TimeText(r.Until); until != "" {
 			heading += " until " + until
 		}

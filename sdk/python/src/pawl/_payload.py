@@ -490,7 +490,7 @@ def explain(error: BaseException) -> str:
 
 def location(frames: list[traceback.FrameSummary]) -> str:
     """Returns a suffix for a message that names the application's innermost frame, if there is one."""
-    own = [frame for frame in frames if not is_library(frame) and not frame.filename.startswith(_PACKAGE)]
+    own = [frame for frame in frames if is_application_file(frame.filename)]
     return f" (at {Path(own[-1].filename).name}:{own[-1].lineno} in {own[-1].name})" if own else ""
 
 
@@ -498,6 +498,10 @@ def frames_of(error: BaseException) -> list[traceback.FrameSummary]:
     """Returns the frames of an exception's traceback without those of the SDK, outermost first."""
     frames = traceback.StackSummary.extract(traceback.walk_tb(error.__traceback__), lookup_lines=False)
     return [frame for frame in frames if not frame.filename.startswith(_PACKAGE)]
+
+
+def is_application_file(path: str) -> bool:
+    return not path.startswith(_LIBRARIES) and not path.startswith(_PACKAGE)
 
 
 def is_library(frame: traceback.FrameSummary) -> bool:

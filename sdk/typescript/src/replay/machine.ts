@@ -4,6 +4,7 @@ import { firstDifference } from '../difference.js'
 import { BadSignal, Canceled, Dropped, findCause, messageOf, reasonOf, StepFailed } from '../errors.js'
 import { CallKind, CallNote_Kind, FunctionRules, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
 import { parse } from '../json.js'
+import { callingLine } from '../stack.js'
 import type { Ending, NewCall } from '../work-stream/messages.js'
 import { isBug, isProgrammingError } from '../terminal-errors.js'
 import { bindTrace } from '../tracing.js'
@@ -290,6 +291,8 @@ export class Machine {
     this.adopt(slot)
     this.branches.label(slot)
     if (!this.match(slot)) return new Slot(this)
+    // Steps are too frequent for a stack trace.
+    if (this.forwardOnly && !instant && call.kind !== CallKind.STEP && slot.record.unsent) call.location = callingLine()
     const repeated = this.repeatedCalls.add(slot)
     if (repeated) this.stallOnAmbiguity(repeated)
     this.settlement.checkOpenChild(slot)

@@ -323,8 +323,9 @@ export class WorkStream {
     const step = done && this.leases.get(done.handle)
     const result = step && { taskId: step.taskId, lease: step.lease, output: done.output }
     let bytes = 3 * (done?.output.length ?? 0) + (ending ? payloadBytes(ending) : 0)
-    for (const { input, ref, name, key = '', repeats = '', mayRepeat = '', branch } of calls) {
+    for (const { input, ref, name, key = '', repeats = '', mayRepeat = '', location = '', branch } of calls) {
       bytes += 3 * (input.length + ref.length + name.length + key.length + repeats.length + mayRepeat.length)
+      bytes += 3 * location.length
       bytes += 32 * (branch?.length ?? 0)
     }
     for (const ref of [...drops, ...interrupts]) bytes += 3 * ref.length

@@ -5848,7 +5848,9 @@ type WaitReason struct {
 	Policy string `protobuf:"bytes,12,opt,name=policy,proto3" json:"policy,omitempty"`
 	Key    string `protobuf:"bytes,13,opt,name=key,proto3" json:"key,omitempty"`
 	// Set for the kinds stalled and unknown_outcome in a forward-only execution.
-	Remedy        *Remedy `protobuf:"bytes,75,opt,name=remedy,proto3" json:"remedy,omitempty"`
+	Remedy *Remedy `protobuf:"bytes,75,opt,name=remedy,proto3" json:"remedy,omitempty"`
+	// NewCall.location of the waiting call. It refers to the code that first made the call.
+	Location      string `protobuf:"bytes,76,opt,name=location,proto3" json:"location,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5979,6 +5981,13 @@ func (x *WaitReason) GetRemedy() *Remedy {
 		return x.Remedy
 	}
 	return nil
+}
+
+func (x *WaitReason) GetLocation() string {
+	if x != nil {
+		return x.Location
+	}
+	return ""
 }
 
 // Remedy lists the operations that apply to a stall or to an unknown outcome.
@@ -7675,7 +7684,7 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x06status\x18\x01 \x01(\x0e2\x1d.pawl.api.v1.Execution.StatusR\x06status\x121\n" +
 	"\areasons\x18\x02 \x03(\v2\x17.pawl.api.v1.WaitReasonR\areasons\x12\x1a\n" +
 	"\bposition\x18\x03 \x01(\tR\bposition\x12\x12\n" +
-	"\x04more\x18\x04 \x01(\bR\x04more\"\xed\x02\n" +
+	"\x04more\x18\x04 \x01(\bR\x04more\"\x89\x03\n" +
 	"\n" +
 	"WaitReason\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x10\n" +
@@ -7692,7 +7701,8 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x05names\x18\v \x03(\tR\x05names\x12\x16\n" +
 	"\x06policy\x18\f \x01(\tR\x06policy\x12\x10\n" +
 	"\x03key\x18\r \x01(\tR\x03key\x12+\n" +
-	"\x06remedy\x18K \x01(\v2\x13.pawl.api.v1.RemedyR\x06remedy\"\x8a\x02\n" +
+	"\x06remedy\x18K \x01(\v2\x13.pawl.api.v1.RemedyR\x06remedy\x12\x1a\n" +
+	"\blocation\x18L \x01(\tR\blocation\"\x8a\x02\n" +
 	"\x06Remedy\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x1e\n" +
 	"\n" +

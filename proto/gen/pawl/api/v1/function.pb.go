@@ -2027,7 +2027,10 @@ type NewCall struct {
 	// With may_repeat: the call may have received a UUID, a signal or a result that belongs to another call.
 	MovedValue bool `protobuf:"varint,31,opt,name=moved_value,json=movedValue,proto3" json:"moved_value,omitempty"`
 	// For an effect under the rules V0_6: deliver every error to the code, instead of waiting for an operator.
-	RaiseErrors   bool `protobuf:"varint,75,opt,name=raise_errors,json=raiseErrors,proto3" json:"raise_errors,omitempty"`
+	RaiseErrors bool `protobuf:"varint,75,opt,name=raise_errors,json=raiseErrors,proto3" json:"raise_errors,omitempty"`
+	// Under the rules V0_6: the source line that makes the call, as FILE:LINE. It is only shown to operators.
+	// The server truncates a long value.
+	Location      string `protobuf:"bytes,76,opt,name=location,proto3" json:"location,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2284,6 +2287,13 @@ func (x *NewCall) GetRaiseErrors() bool {
 		return x.RaiseErrors
 	}
 	return false
+}
+
+func (x *NewCall) GetLocation() string {
+	if x != nil {
+		return x.Location
+	}
+	return ""
 }
 
 // RecordedCall is the current state of a call, without its arguments.
@@ -3825,7 +3835,7 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x04read\x18\x03 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"_\n" +
 	"\x11ListCallsResponse\x12.\n" +
 	"\ajournal\x18\x01 \x01(\v2\x14.pawl.api.v1.JournalR\ajournal\x12\x1a\n" +
-	"\bposition\x18\x02 \x01(\tR\bposition\"\x86\b\n" +
+	"\bposition\x18\x02 \x01(\tR\bposition\"\xa2\b\n" +
 	"\aNewCall\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12)\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x15.pawl.api.v1.CallKindR\x04kind\x12\x12\n" +
@@ -3861,7 +3871,8 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"may_repeat\x18\x1e \x01(\tR\tmayRepeat\x12\x1f\n" +
 	"\vmoved_value\x18\x1f \x01(\bR\n" +
 	"movedValue\x12!\n" +
-	"\fraise_errors\x18K \x01(\bR\vraiseErrors\"6\n" +
+	"\fraise_errors\x18K \x01(\bR\vraiseErrors\x12\x1a\n" +
+	"\blocation\x18L \x01(\tR\blocation\"6\n" +
 	"\vKeyConflict\x12\b\n" +
 	"\x04JOIN\x10\x00\x12\b\n" +
 	"\x04FAIL\x10\x01\x12\x13\n" +

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextvars
 import functools
-import itertools
+import os
 import sys
 import traceback
 from collections.abc import Callable, Coroutine, Generator, Iterator
@@ -13,8 +13,8 @@ from concurrent.futures import Executor, Future
 from types import FrameType, MethodType
 from typing import TYPE_CHECKING, Any, NoReturn
 
-from pawl._payload import explain, location
-from pawl._replay.branches import Body, Branch, Runnable, current_branch
+from pawl._payload import explain, is_application_file, location
+from pawl._replay.branches import Body, Branch, InlineBranch, Runnable, current_branch
 from pawl._replay.generators import finalize, watch_collections
 from pawl._replay.langgraph import foreign_graph, inside_agent, is_langchain
 from pawl._replay.records import CANCELED, Promise
@@ -314,9 +314,25 @@ def waiting_location(branch: Branch) -> str:
 
 def caller_location() -> str:
     """Returns a suffix for a message that names the application's line, even if a library has started this task."""
-    stack = (frame for frame, _ in traceback.walk_stack(sys._getframe()))
-    frames = [*itertools.takewhile(lambda f: f.f_code is not _Callback.resume.__code__, stack), *waiting_frames()]
-    return location(traceback.StackSummary.extract((frame, frame.f_lineno) for frame in reversed(frames)))
+    frames = reversed(list(_calling_frames()))
+    return location(traceback.StackSummary.extract((frame, frame.f_lineno) for frame in frames))
+
+
+def calling_line() -> str:
+    """Returns the application's innermost line as FILE:LINE, or an empty string if it is unknown."""
+    for frame in _calling_frames():
+        if is_application_file(file := frame.f_code.co_filename):
+            return f"{os.path.basename(file).encode(errors='replace').decode()}:{frame.f_lineno}"
+    return ""
+
+
+def _calling_frames() -> Iterator[FrameType]:
+    """Yields the frames of the current branch and of the tasks that have started it, innermost first."""
+    for frame, _ in traceback.walk_stack(sys._getframe()):
+        if frame.f_code is _Callback.resume.__code__ or frame.f_code is InlineBranch.resume.__code__:
+            break
+        yield frame
+    yield from waiting_frames()
 
 
 def _receive(error: BaseException | None) -> None:

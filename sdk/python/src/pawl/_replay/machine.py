@@ -15,7 +15,7 @@ from pawl._replay.abandoned import AbandonedWaits
 from pawl._replay.arrivals import Arrivals
 from pawl._replay.batch import NO_SCHEDULE, Schedule
 from pawl._replay.branches import Body, Branch, CodeSampler, InlineBranch, Runnable, ThreadBranch, start_turn
-from pawl._replay.event_loop import EventLoop, TaskBranch, waiting_location
+from pawl._replay.event_loop import EventLoop, TaskBranch, calling_line, waiting_location
 from pawl._replay.failures import (
     BRANCH_BUGS,
     CLEANUP_CALLS,
@@ -46,6 +46,7 @@ from pawl._replay.records import (
     RULES_0_4,
     RULES_0_6,
     SLEEP,
+    STEP,
     VALUE,
     Call,
     Closure,
@@ -336,6 +337,8 @@ class Machine:
         if self.stopping:
             branch.quit()
         self._adopt(branch, promise)
+        if call.kind != STEP and call.queued and not instant and self.forward_only:  # A stack walk would slow steps.
+            call.location = calling_line()
         if instant:
             self._finish(promise)
         elif call.kind in INBOX_WAITS and promise.record is not None:

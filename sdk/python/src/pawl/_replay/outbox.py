@@ -124,6 +124,8 @@ def _add(report: AdvanceReport, call: Call) -> None:
         message.strict = True
     if call.raise_errors:
         message.raise_errors = True
+    if call.location:
+        message.location = call.location
     if call.repeats or call.conflict:
         message.repeats, message.conflict = call.repeats, call.conflict
     if call.may_repeat:

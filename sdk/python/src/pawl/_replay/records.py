@@ -112,6 +112,7 @@ class Call:
     position: int = 0  # the matcher's position at a new effect
     ref_tag: str = ""  # ends the reference name of a new call; matching ignores it
     raise_errors: bool = False
+    location: str = ""  # the application's source line
 
     @property
     def address(self) -> Address:

@@ -1110,7 +1110,7 @@ class ExplainExecutionResponse(_message.Message):
     def __init__(self, status: _Optional[_Union[Execution.Status, str]] = ..., reasons: _Optional[_Iterable[_Union[WaitReason, _Mapping]]] = ..., position: _Optional[str] = ..., more: bool = ...) -> None: ...
 
 class WaitReason(_message.Message):
-    __slots__ = ("task_id", "ref", "kind", "text", "depth", "until", "count", "queue", "task_type", "of", "names", "policy", "key", "remedy")
+    __slots__ = ("task_id", "ref", "kind", "text", "depth", "until", "count", "queue", "task_type", "of", "names", "policy", "key", "remedy", "location")
     TASK_ID_FIELD_NUMBER: _ClassVar[int]
     REF_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
@@ -1125,6 +1125,7 @@ class WaitReason(_message.Message):
     POLICY_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     REMEDY_FIELD_NUMBER: _ClassVar[int]
+    LOCATION_FIELD_NUMBER: _ClassVar[int]
     task_id: str
     ref: str
     kind: str
@@ -1139,7 +1140,8 @@ class WaitReason(_message.Message):
     policy: str
     key: str
     remedy: Remedy
-    def __init__(self, task_id: _Optional[str] = ..., ref: _Optional[str] = ..., kind: _Optional[str] = ..., text: _Optional[str] = ..., depth: _Optional[int] = ..., until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., count: _Optional[int] = ..., queue: _Optional[str] = ..., task_type: _Optional[str] = ..., of: _Optional[_Iterable[str]] = ..., names: _Optional[_Iterable[str]] = ..., policy: _Optional[str] = ..., key: _Optional[str] = ..., remedy: _Optional[_Union[Remedy, _Mapping]] = ...) -> None: ...
+    location: str
+    def __init__(self, task_id: _Optional[str] = ..., ref: _Optional[str] = ..., kind: _Optional[str] = ..., text: _Optional[str] = ..., depth: _Optional[int] = ..., until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., count: _Optional[int] = ..., queue: _Optional[str] = ..., task_type: _Optional[str] = ..., of: _Optional[_Iterable[str]] = ..., names: _Optional[_Iterable[str]] = ..., policy: _Optional[str] = ..., key: _Optional[str] = ..., remedy: _Optional[_Union[Remedy, _Mapping]] = ..., location: _Optional[str] = ...) -> None: ...
 
 class Remedy(_message.Message):
     __slots__ = ("execution_id", "definition", "call", "name", "retry", "actions", "idempotency_key", "error")

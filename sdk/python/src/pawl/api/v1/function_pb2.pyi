@@ -309,7 +309,7 @@ class ListCallsResponse(_message.Message):
     def __init__(self, journal: _Optional[_Union[Journal, _Mapping]] = ..., position: _Optional[str] = ...) -> None: ...
 
 class NewCall(_message.Message):
-    __slots__ = ("ref", "kind", "name", "digest", "input", "local", "compensation", "version", "millis", "until", "shielded", "compensated_by", "interrupted", "replaces", "key", "domain", "request", "rejects", "child", "validated", "inline", "branch", "branch_known", "joined", "seen_failure", "handler", "strict", "repeats", "conflict", "may_repeat", "moved_value", "raise_errors")
+    __slots__ = ("ref", "kind", "name", "digest", "input", "local", "compensation", "version", "millis", "until", "shielded", "compensated_by", "interrupted", "replaces", "key", "domain", "request", "rejects", "child", "validated", "inline", "branch", "branch_known", "joined", "seen_failure", "handler", "strict", "repeats", "conflict", "may_repeat", "moved_value", "raise_errors", "location")
     class KeyConflict(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         JOIN: _ClassVar[NewCall.KeyConflict]
@@ -350,6 +350,7 @@ class NewCall(_message.Message):
     MAY_REPEAT_FIELD_NUMBER: _ClassVar[int]
     MOVED_VALUE_FIELD_NUMBER: _ClassVar[int]
     RAISE_ERRORS_FIELD_NUMBER: _ClassVar[int]
+    LOCATION_FIELD_NUMBER: _ClassVar[int]
     ref: str
     kind: CallKind
     name: str
@@ -382,7 +383,8 @@ class NewCall(_message.Message):
     may_repeat: str
     moved_value: bool
     raise_errors: bool
-    def __init__(self, ref: _Optional[str] = ..., kind: _Optional[_Union[CallKind, str]] = ..., name: _Optional[str] = ..., digest: _Optional[int] = ..., input: _Optional[str] = ..., local: bool = ..., compensation: bool = ..., version: _Optional[int] = ..., millis: _Optional[int] = ..., until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., shielded: bool = ..., compensated_by: _Optional[str] = ..., interrupted: bool = ..., replaces: _Optional[str] = ..., key: _Optional[str] = ..., domain: _Optional[str] = ..., request: _Optional[str] = ..., rejects: bool = ..., child: bool = ..., validated: bool = ..., inline: bool = ..., branch: _Optional[_Iterable[_Union[_call_pb2.BranchLevel, _Mapping]]] = ..., branch_known: bool = ..., joined: bool = ..., seen_failure: _Optional[int] = ..., handler: bool = ..., strict: bool = ..., repeats: _Optional[str] = ..., conflict: _Optional[_Union[NewCall.KeyConflict, str]] = ..., may_repeat: _Optional[str] = ..., moved_value: bool = ..., raise_errors: bool = ...) -> None: ...
+    location: str
+    def __init__(self, ref: _Optional[str] = ..., kind: _Optional[_Union[CallKind, str]] = ..., name: _Optional[str] = ..., digest: _Optional[int] = ..., input: _Optional[str] = ..., local: bool = ..., compensation: bool = ..., version: _Optional[int] = ..., millis: _Optional[int] = ..., until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., shielded: bool = ..., compensated_by: _Optional[str] = ..., interrupted: bool = ..., replaces: _Optional[str] = ..., key: _Optional[str] = ..., domain: _Optional[str] = ..., request: _Optional[str] = ..., rejects: bool = ..., child: bool = ..., validated: bool = ..., inline: bool = ..., branch: _Optional[_Iterable[_Union[_call_pb2.BranchLevel, _Mapping]]] = ..., branch_known: bool = ..., joined: bool = ..., seen_failure: _Optional[int] = ..., handler: bool = ..., strict: bool = ..., repeats: _Optional[str] = ..., conflict: _Optional[_Union[NewCall.KeyConflict, str]] = ..., may_repeat: _Optional[str] = ..., moved_value: bool = ..., raise_errors: bool = ..., location: _Optional[str] = ...) -> None: ...
 
 class RecordedCall(_message.Message):
     __slots__ = ("id", "ref", "kind", "name", "digest", "outcome", "entry", "output", "reason", "compensation", "compensated_by", "changed_arguments", "cleanup", "request", "unvalidated", "inline", "branch", "strict", "key", "unknown_outcome", "retried", "after_failure", "handler", "refused", "held", "undecided", "same_as", "arrival", "deliver_at", "overtaken", "ended_millis", "clock_millis")
