@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"regexp"
-	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
