@@ -38,3 +38,26 @@ func TestRestoreDeletesLoginsAndOptionallyAllTokens(t *testing.T) {
 		}
 	}
 }
+
+func TestRestoreCountsAndRevokesTheTokensOfEveryNamespace(t *testing.T) {
+	s := fsm.NewMachine(0)
+	s.Apply(1, &fsm.Entry{Commands: []*fsm.Command{
+		{Body: &fsm.RaiseVersion{To: fsm.Newest, ValueSecret: make([]byte, fsm.ValueSecretSize)}}, {Body: &fsm.RequireKey{Enforce: true}},
+		{Body: &fsm.CreateNamespace{Settings: access.NamespaceSettings{Name: "billing"}}},
+	}})
+	billing := s.View().AccessRules().Named("billing").Namespace.Number
+	s.Apply(2, &fsm.Entry{Commands: []*fsm.Command{
+		fsm.NewCommand(billing, &fsm.PutAccount{Account: access.Account{Name: "a"}}),
+		fsm.NewCommand(billing, &fsm.IssueToken{Token: access.Token{Credential: access.Credential{ID: 1}, Subject: "account:a"}}),
+	}})
+	b := &Backup{Info: Info{Index: 2}, RevokeTokens: true, state: s}
+	if got := b.AccountTokens(); got != 1 {
+		t.Errorf("got %d account tokens, want 1", got)
+	}
+	if err := b.detach(); err != nil {
+		t.Fatal(err)
+	}
+	if got := s.View().AccessRules().In(billing).Tokens; len(got) != 0 {
+		t.Errorf("got the tokens %v after the restore, want none", got)
+	}
+}
