@@ -72,6 +72,7 @@ func TestPromotionLeavesTheWorkOfAnotherProgram(t *testing.T) {
 	d.want(0, "execution start note --job --wait", "ran on []")
 	d.serveNames("shop/2", "buy.v1", "report.v1", "note")
 	d.want(cli.ExitRefused, "build promote shop/2", "report.v1", "--take")
+	d.want(0, "build promote shop/2 --take --percent 1 --dry-run", "calls of note move now, and run the code of the current build shop/1")
 	d.want(0, "build promote shop/2 --take")
 	d.want(0, "execution start note --job --wait", "ran on [shop/2]")
 	d.want(0, "build promote shop/1", "gives report back", "pawl build promote shop/1 --release note")
@@ -162,4 +163,32 @@ func TestPromotionThatRemovesCodeInUseNeedsForce(t *testing.T) {
 	d.want(0, "execution cancel "+id)
 	d.want(0, "build wait shop/1")
 	d.want(0, "build delete shop/1")
+}
+
+func TestCompensationMovesToABuildThatHasRetiredItsFunction(t *testing.T) {
+	d := newDesk(t)
+	refund := pawl.NewStep("refund", func(context.Context, struct{}) (int, error) { return 0, nil })
+	w := pawl.NewWorker(d.cluster.Client, pawl.WithBuild("shop/1"))
+	w.Add(refund, pawl.NewDurable("gift", func(c *pawl.Context, in struct{}) (int, error) {
+		pawl.Compensate(c, refund, in)
+		return pawl.WaitFor[int](c, "opened")
+	}))
+	ctx, stop := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	running.Go(func() { _ = w.Run(ctx) })
+	d.awaitQueues("shop/1", []string{"gift.v1", "refund"})
+	d.want(0, "build promote shop/1")
+	d.document("execution start gift")
+	d.until("execution why $executionId", "opened")
+	stop()
+	running.Wait()
+	d.serveNames("shop/2", "buy.v1", "refund")
+	d.want(0, "build promote shop/2")
+	const move = "execution upgrade $executionId --build shop/2"
+	d.want(cli.ExitRefused, move, `does not declare "gift"`)
+	d.want(0, "execution cancel $executionId --force")
+	d.until("execution why $executionId", "shop/1:refund")
+	d.want(0, move)
+	d.untilStatus("$executionId", "TERMINATED")
+	d.want(0, "execution get $executionId --tasks -o json", "ran on [shop/2]")
 }

@@ -234,6 +234,27 @@ func TestEntityTypeOfTwoOwnersIsReportedOrRefused(t *testing.T) {
 	}
 }
 
+func TestWorkerWithoutABuildAddsNoMethodToAForwardOnlyEntity(t *testing.T) {
+	method := func(name string) *command.RegisterFunction {
+		return &command.RegisterFunction{Name: name, Entity: "E", Version: 1, Protocol: 2, Tool: &command.ToolDeclaration{}}
+	}
+	for _, forwardOnly := range []bool{false, true} {
+		w := newBuildRig(t)
+		w.must(method("E.omitted"))
+		w.must(programWith("bank", "E.deposit.v1", "E.omitted.v1"))
+		c := buildWith("bank/1", "E.deposit.v1")
+		c.Functions[0].Strict, c.Functions[0].ForwardOnly = forwardOnly, forwardOnly
+		w.release(c)
+		w.must(method("E.deposit"))
+		w.must(method("E.omitted"))
+		if forwardOnly {
+			wantRejected(t, w.do(method("E.earn")), command.Conflict, `belongs to application "bank"`)
+		} else {
+			w.must(method("E.earn")) // Released programs may share an entity.
+		}
+	}
+}
+
 func TestStepOfTwoOwnersIsReported(t *testing.T) {
 	w := newBuildRig(t)
 	w.deploy("mail/1", "notify")

@@ -55,6 +55,15 @@ func TestInputWithoutBuildsHasTheFieldsOfRecentWorkers(t *testing.T) {
 	wantOrigins(w.run("f.v1"), `"new"`)
 }
 
+func TestInputOfAScheduleMayBeOlderThanManyDeployments(t *testing.T) {
+	w := newBuildRig(t)
+	for i := range 5 {
+		w.release(buildWithFields(fmt.Sprint("shop/", i), fmt.Sprintf(`"%d"`, i)))
+	}
+	w.start("f", `{"_startedByScheduler":"monthly"}`)
+	wantOrigins(w.leaseFrom("shop/4:f.v1"), `"4","3","2","1","0"`)
+}
+
 func TestBuildFromBeforeFieldDeclarationsCanRegisterAgain(t *testing.T) {
 	w := newBuildRig(t)
 	w.release(buildWithFields("shop/1", ""))

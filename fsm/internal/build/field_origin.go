@@ -21,8 +21,6 @@ const (
 	maxInputHistory = 32
 	// maxStateHistory is lower, because every lease of a method has the whole history.
 	maxStateHistory = 8
-	// maxOrigins covers the deployed code, a canary, and the code before them.
-	maxOrigins = 3
 	// maxOriginVersions limits the versions of a function in which an origin is looked up.
 	maxOriginVersions = 16
 	// unknownFields is the declaration of a build whose workers have not registered their fields.
@@ -92,8 +90,8 @@ func RecordInputOrigins(s *state.State, c *state.Change) {
 	if x := declaration(s, writer, d); x != nil {
 		origins = []string{cmp.Or(x.InputFields, unknownFields)}
 	} else if byCode || len(d.InputFields) > 1 && bytes.Contains(e.Input.Bytes(), []byte(`"_startedByScheduler"`)) {
-		// A worker without a build, another application or a schedule may be older than the most recent deployment.
-		origins = d.InputFields[:min(len(d.InputFields), maxOrigins)]
+		// A worker without a build, another application or a schedule may be older than any number of deployments.
+		origins = d.InputFields
 	} else if x := declaration(s, a.Canary, d); x != nil && x.InputFields != "" && x.InputFields != origins[0] {
 		origins = []string{origins[0], x.InputFields}
 	}

@@ -27,7 +27,7 @@ func (x *codeCheck) ownCode(c *state.Change) *command.Rejection {
 		p = c.NewPlan(s)
 	}
 	switch highest := DeclaredVersion(s, x.target, p.Name, 0); {
-	case c.Op == state.OpCompensate: // The function does not run again.
+	case c.Op == state.OpCompensate, x.e.ForwardOnly() && x.e.Compensating(): // The function does not run again.
 		return nil
 	case !RunsIn(s, x.e, x.target), !p.Function && declaresStep(s, x.target, p.Name), p.Function && DeclaredVersion(s, x.target, p.Name, p.Version) != 0:
 		return nil

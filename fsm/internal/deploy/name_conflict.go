@@ -99,19 +99,27 @@ func entityTypesOf(code state.BuildCode) (names []string) {
 // ownerOfMethod returns the other application or program that serves a method which a build lacks, or the zero value.
 func ownerOfMethod(s *state.State, programs []state.RecordedProgram, name string, n state.CodeName) (_ Declarer, forwardOnly bool) {
 	app, code := build.ApplicationOf(name), build.CodeOf(s, name)
-	if owner := s.OwnerOf(n); owner != "" {
-		for _, promoted := range build.Promoted(s, owner) {
-			if f := build.CodeOf(s, promoted).Function(n.Name, 0); f != nil && owner != app {
-				return Declarer{Application: owner}, f.ForwardOnly
-			}
-		}
+	if owner := s.OwnerOf(n); owner == app {
 		return Declarer{}, false
+	} else if owner != "" {
+		return applicationOfMethod(s, n)
 	}
 	for i := range programs {
 		p := &programs[i].Program
 		adopted := slices.ContainsFunc(p.Functions, func(queue string) bool { return code.Function(build.FunctionName(queue), 0) != nil })
 		if d, ok := build.LookupDefinition(s, n.Name, 0); ok && build.ProgramHas(p, n) && !adopted && !build.BelongsTo(s, p, app) {
 			return Declarer{Worker: cmp.Or(p.Worker, "unnamed")}, d.ForwardOnly
+		}
+	}
+	return Declarer{}, false
+}
+
+// applicationOfMethod returns the owner of a method if one of its promoted builds declares it, or the zero value.
+func applicationOfMethod(s *state.State, n state.CodeName) (_ Declarer, forwardOnly bool) {
+	owner := s.OwnerOf(n)
+	for _, promoted := range build.Promoted(s, owner) {
+		if f := build.CodeOf(s, promoted).Function(n.Name, 0); f != nil {
+			return Declarer{Application: owner}, f.ForwardOnly
 		}
 	}
 	return Declarer{}, false
@@ -130,6 +138,31 @@ func refuseSharedEntity(s *state.State, c *command.PromoteBuild, before state.Ap
 			return command.Reject(command.Conflict, "entity type ", command.Quote(x.Name), " belongs to ", x.Owner.String(), ", and ", x.Other.String(),
 				" would change the same states; rename the type, or declare all its methods in one build and run `pawl build promote BUILD --take`")
 		}
+	}
+	return nil
+}
+
+// refuseForeignMethod rejects a worker without a build that adds a method to an application's forward-only entity. A
+// program that already has the method may restart, because the application's first build may have omitted it.
+func refuseForeignMethod(s *state.State, c *command.RegisterFunction) *command.Rejection {
+	n := state.CodeName{Name: c.Name}
+	if c.Entity == "" || !s.Since(command.RecordedOwners) || !isFromWorker(c) || s.OwnerOf(n) != "" {
+		return nil
+	}
+	x, _ := s.EntityTypes.Get(c.Entity)
+	for _, method := range x.Methods {
+		owner, forwardOnly := applicationOfMethod(s, state.CodeName{Name: command.Join(c.Entity, ".", method)})
+		if owner.Application == "" || !forwardOnly && !c.ForwardOnly {
+			continue
+		}
+		s.Spend(s.Programs.Len() / state.TasksReadPerUnit)
+		for _, p := range s.Programs.All() {
+			if build.ProgramHas(&p.Program, n) {
+				return nil
+			}
+		}
+		return command.Reject(command.Conflict, "cannot register method ", command.Quote(c.Name), ": entity type ", command.Quote(c.Entity), " belongs to ", owner.String(),
+			", and this worker would change the same states; rename the type, use another namespace, or set PAWL_BUILD=", owner.Application, "/ID if this is that application")
 	}
 	return nil
 }

@@ -35,6 +35,9 @@ func requiredCaller(s *state.State, t *state.Task, q *state.Queue) command.Calle
 		return 0
 	}
 	p := s.PlanOf(e)
+	if e.IsCompensation(t) && s.Since(command.RecordedOwners) && !build.UsesPlainQueues(q.Build) && build.CodeOf(s, q.Build).Function(p.Name, 0) == nil {
+		return 0 // An operator has moved the compensation to a build that has retired its function.
+	}
 	if p.Entity != "" {
 		return EntityCaller(p.Entity)
 	}

@@ -79,7 +79,7 @@ func (x *Explainer) noWorker(q *state.Queue, t *state.Task) string {
 	if q.Seen != 0 {
 		text = command.Join(text, " The last recorded poll was ", dispatch.DurationText(x.S.Now-q.Seen), " ago.")
 	}
-	return command.Join(text, x.elsewhere(q), x.unownedStepAdvice(q))
+	return command.Join(text, x.elsewhere(q), x.unownedStepAdvice(q, t))
 }
 
 // startHint suggests the command that serves a queue. It returns "" for a queue with a domain or a
@@ -161,7 +161,7 @@ func (x *Explainer) belongsToOtherProgram(q *state.Queue) bool {
 }
 
 // unownedStepAdvice names the most recently promoted build that declares the step of q, if no application owns that step.
-func (x *Explainer) unownedStepAdvice(q *state.Queue) string {
+func (x *Explainer) unownedStepAdvice(q *state.Queue, t *state.Task) string {
 	n, newest, promoted := state.CodeName{Name: string(q.Name), Step: true}, "", types.Millis(1)
 	for name, b := range x.S.Builds.All() {
 		if b.Promoted >= promoted && build.CodeOf(x.S, name).Has(n) {
@@ -169,10 +169,10 @@ func (x *Explainer) unownedStepAdvice(q *state.Queue) string {
 		}
 	}
 	switch {
-	case newest == "" || x.S.OwnerOf(n) != "" || q.Leased > 0 || x.belongsToOtherProgram(q):
+	case newest == "" || x.S.OwnerOf(n) != "" || q.Leased > 0 || x.belongsToOtherProgram(q) || x.S.IsOwnStep(x.S.ExecOf(t), t):
 		return ""
 	case build.IsPromoted(x.S, newest):
-		return command.Join(" Build ", command.Quote(newest), " runs this step only for its own functions. To send it this task too, run `pawl build promote ", newest, " --take`.")
+		return command.Join(" Build ", command.Quote(newest), " runs this step only for its own functions. If that is the right code for this task too, run `pawl build promote ", newest, " --take`.")
 	}
 	return command.Join(" The promoted builds no longer declare this step. Promote a build that does, such as ", newest, ".")
 }

@@ -93,6 +93,7 @@ func comparePrograms(v fsm.View, b *apiv1.Build, workers queueWorkers, c *fsm.Pr
 		case len(taken) > 0 && !c.Take && len(warnings) == 0:
 			warnings = append(warnings, fmt.Sprintf("application %q replaces the workers without a build that serve %s, such as %q; "+
 				"if they are another program, run `pawl build promote %[1]s/%[4]s`, and rename these names in the build", b.Application, listNames(taken), p.Worker, fsm.NoBuild))
+			warnings = append(warnings, deletedTriggerWarnings(v, b.Name, taken)...)
 		}
 		if isFirst || i < len(connected) { // After the first promotion, the stopped workers are those that the builds have replaced.
 			omitted, _ := partition(queuesOf(p), func(q string) bool { return !declaresQueue(b, q) })
@@ -136,6 +137,10 @@ func takeWarnings(v fsm.View, b *apiv1.Build, c *fsm.PromoteBuild) (warnings []s
 		}
 	}
 	for _, owner := range slices.Sorted(maps.Keys(taken)) {
+		if c.Percent < fullShare {
+			warnings = append(warnings, canaryTakeWarning(v, b, owner, taken[owner]))
+			continue
+		}
 		warnings = append(warnings, fmt.Sprintf("--take transfers %s from %s, so their callers will run the code of %s", listNames(taken[owner]), owner, b.Name))
 		if triggers := triggersOf(v, taken[owner]); len(triggers) > 0 {
 			warnings = append(warnings, fmt.Sprintf("--take replaces the triggers %s of %s with those of %s, so their events and schedules may start nothing",
@@ -143,6 +148,35 @@ func takeWarnings(v fsm.View, b *apiv1.Build, c *fsm.PromoteBuild) (warnings []s
 		}
 	}
 	return warnings
+}
+
+// canaryTakeWarning explains the effect of --take on the names of one owner before the full promotion.
+func canaryTakeWarning(v fsm.View, b *apiv1.Build, owner string, names []string) string {
+	current := v.PromotedBuilds(b.Application)[0]
+	code, _ := v.BuildDeclarations(current)
+	atOnce, _ := partition(names, func(name string) bool {
+		return v.QueueOwner(name) == "" && slices.ContainsFunc(code.Steps, func(x fsm.SetStepDefaults) bool { return x.Name == name })
+	})
+	text := fmt.Sprintf("the transfer of %s from %s, with any triggers, is complete only after `pawl build promote %s --take`", listNames(names), owner, b.Name)
+	if len(atOnce) > 0 {
+		text += fmt.Sprintf("; however, all JSON tasks, jobs and remote calls of %s move now, and run the code of the current build %s", listNames(atOnce), current)
+	}
+	return text
+}
+
+// deletedTriggerWarnings names the triggers of some functions that a build does not declare.
+func deletedTriggerWarnings(v fsm.View, build string, functions []string) []string {
+	code, _ := v.BuildDeclarations(build)
+	deleted := triggersOf(v, functions)
+	for _, f := range code.Functions {
+		for _, t := range f.Triggers {
+			deleted = slices.DeleteFunc(deleted, func(name string) bool { return name == f.Name+"."+t.Name })
+		}
+	}
+	if len(deleted) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("the full promotion deletes their triggers %s, because %s does not declare them", listNames(deleted), build)}
 }
 
 // triggersOf returns the declared triggers of the functions among some queues.
@@ -208,7 +242,10 @@ func conflictWarnings(v fsm.View, c *fsm.PromoteBuild) (warnings []string) {
 // returns "". Such a step would wait indefinitely after a drain.
 func separatedStep(ctx context.Context, n *node.Node, v fsm.View, id fsm.ExecID, target string) string {
 	function, steps := v.OwnSteps(id)
-	if len(steps) == 0 || v.QueueOwner(string(function)) != fsm.ApplicationOf(target) {
+	name, _, _ := def.ParseFunctionQueue(string(function))
+	code, _ := v.BuildDeclarations(target)
+	retired := !slices.ContainsFunc(code.Functions, func(f fsm.BuildFunction) bool { return f.Name == name })
+	if len(steps) == 0 || retired || v.QueueOwner(string(function)) != fsm.ApplicationOf(target) {
 		return ""
 	}
 	workers := findQueueWorkers(ctx, n)
