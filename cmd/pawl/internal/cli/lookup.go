@@ -100,7 +100,7 @@ func Distinct[T any](items []T, text func(T) string) []string {
 // FullStatus returns the cluster's status. It refuses a restricted status, in which all members would appear to be down.
 func FullStatus(ctx context.Context, c *pawl.Client) (*apiv1.ClusterStatusResponse, error) {
 	res, err := c.Cluster().Status(ctx, &apiv1.ClusterStatusRequest{})
-	if res.GetRestricted() && IsOtherNamespace(c.Namespace()) {
+	if res.GetRestricted() && (IsOtherNamespace(c.Namespace()) || IsOtherNamespace(c.ReportedNamespace())) {
 		return nil, Refusalf("permission_denied", "the cluster status needs the permission cluster.read, which only a role in the namespace default gives")
 	}
 	if res.GetRestricted() {
