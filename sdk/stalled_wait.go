@@ -35,10 +35,14 @@ func (e *StalledError) Unwrap() error { return e.cause }
 
 // withStall adds the stall of latest, which may be nil, to the error of a wait whose context has ended.
 func withStall(ctx context.Context, err error, latest *apiv1.Execution) error {
-	if err == nil || !latest.GetStalled() || ctx.Err() == nil && !errors.Is(err, context.DeadlineExceeded) {
+	reason := latest.GetBlockingStall()
+	if latest.GetStalled() { // An older server does not set BlockingStall.
+		reason = cmp.Or(latest.StallReason, "a call is parked")
+	}
+	if err == nil || reason == "" || ctx.Err() == nil && !errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}
-	return &StalledError{Execution: latest.Id, Reason: cmp.Or(latest.StallReason, "a call is parked"), cause: err}
+	return &StalledError{Execution: latest.Id, Reason: reason, cause: err}
 }
 
 // stallCheckTime returns when a wait that starts now must check for a stall. It is zero if ctx has no deadline.

@@ -1,6 +1,7 @@
 package pawl
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -21,13 +22,17 @@ func (e *Execution[Out]) WaitForState(ctx context.Context, name string, into any
 	w := &stateWait{client: e.client, id: e.ID, at: e.since(), name: name}
 	// A watch does not report every stall, so the wait reads the execution again shortly before the deadline.
 	var err error
+	var checked *apiv1.WaitExecutionResponse
 	if at := stallCheckTime(ctx); !at.IsZero() {
 		early, cancel := context.WithDeadline(ctx, at)
 		_ = w.run(early) // The second run returns any error that persists.
-		cancel()
+		if cancel(); !w.done() {
+			checked, _ = e.client.executions.Wait(ctx, &apiv1.WaitExecutionRequest{ExecutionId: e.ID, TimeoutMillis: 1})
+		}
 	}
 	if !w.done() {
-		err = withStall(ctx, w.run(ctx), w.latest)
+		err = w.run(ctx)
+		err = withStall(ctx, err, cmp.Or(checked.GetExecution(), w.latest))
 	}
 	switch {
 	case err != nil:

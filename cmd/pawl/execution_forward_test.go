@@ -12,6 +12,7 @@ import (
 
 	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	"github.com/pawlhq/pawl/cmd/pawl/internal/operate"
+	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/sdk"
 )
 
@@ -195,4 +196,11 @@ func TestWhyNamesTheLineAtWhichTheCodeWaits(t *testing.T) {
 	d.document("execution start expense")
 	d.until("execution why $executionId", fmt.Sprint("signal at execution_forward_test.go:", line+1))
 	d.want(0, "execution why $executionId", fmt.Sprint("child at execution_forward_test.go:", line+2))
+}
+
+func TestStartThatTimesOutNamesTheStall(t *testing.T) {
+	d := newForwardDesk(t)
+	testwait.Until(t, "the stall in the error", func() bool {
+		return strings.Contains(d.want(cli.ExitUnknown, "execution start payout --wait --timeout 1s").errs, "it is stalled: the bank is down")
+	})
 }

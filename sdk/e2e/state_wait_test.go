@@ -88,3 +88,21 @@ func TestDeadlineOfAWaitReportsTheStall(t *testing.T) {
 		}
 	}
 }
+
+func TestWaitReportsTheStallOfAChildOrOfTheHolderOfALock(t *testing.T) {
+	s := newSite(t, 1)
+	step := pawl.NewStep("down", failAlways, pawl.Retries(0))
+	method := pawl.NewMethod(pawl.NewEntity[struct{}]("Stalling"), "run", func(c *pawl.Context, _ *struct{}, n int) (int, error) { return step.Call(c, n) }, forwardOnly)
+	caller := pawl.NewDurable("caller", func(c *pawl.Context, n int) (int, error) { return method.On("a").Call(c, n) })
+	s.serve(step, method, caller)
+	for _, cause := range []string{"the child", "the holder of the lock"} {
+		e, err := caller.Start(s.ctx, s.Client, 1)
+		s.must(err)
+		testwait.Until(t, "the stall of "+cause, func() bool {
+			ctx, cancel := context.WithTimeout(s.ctx, 500*time.Millisecond)
+			defer cancel()
+			stall, ok := errors.AsType[*pawl.StalledError](errorOf(e.Wait(ctx)))
+			return ok && strings.Contains(stall.Reason, "it waits for execution") && strings.Contains(stall.Reason, "outage")
+		})
+	}
+}

@@ -1,6 +1,8 @@
 package view
 
 import (
+	"cmp"
+
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/internal/explain"
 	"github.com/pawlhq/pawl/fsm/internal/function"
@@ -35,6 +37,29 @@ func skippedCallsWarning(s *state.State, e *state.Execution, limit int) string {
 		return ""
 	}
 	return command.Join("the retry skips ", state.Plural(skipped, "call that needs", "calls that need"), " a decision; `pawl execution why ", e.ID.String(), "` names the commands")
+}
+
+// BlockingStall returns the reason for a stall of an execution, or of one that it waits for, such as a child or the
+// holder of its lock. It returns "" if it finds none.
+func (v View) BlockingStall(id types.ExecID) string {
+	s := StateOf(v)
+	e, ok := s.Find(id)
+	if !ok || e.Status.Terminal() || s.Stalled.Len() == 0 {
+		return ""
+	}
+	x := explain.Explainer{S: s, Budget: explain.MaxSteps}
+	x.ExecutionAndTasks(e, explain.MaxNamed)
+	x.HiddenStalls(e)
+	for _, r := range x.Reasons {
+		if t, ok := s.FindTask(r.Task); ok && r.Kind == explain.WhyStalled {
+			reason := cmp.Or(t.Reason, "a call is parked")
+			if t.ID.Exec == id {
+				return reason
+			}
+			return command.Join("it waits for execution ", t.ID.Exec.String(), ": ", reason)
+		}
+	}
+	return ""
 }
 
 // CancelObstacle names a stall for which the cancellation of a forward-only execution must wait, or returns "".

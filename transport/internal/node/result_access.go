@@ -59,6 +59,9 @@ func (n *Node) VisibleResult(ctx context.Context, definition string, resp *apiv1
 			Id: x.Id, Definition: x.Definition, Version: x.Version, Status: x.Status, Reason: x.Reason,
 			Created: x.Created, Updated: x.Updated, Ended: x.Ended, Output: x.Output,
 		}
+		if x.BlockingStall != "" {
+			resp.Execution.BlockingStall = "reading the error requires the permission " + string(access.ExecutionRead)
+		}
 	}
 	return resp, nil
 }

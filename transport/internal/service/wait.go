@@ -148,7 +148,12 @@ func (x *executions) awaitResult(ctx context.Context, id fsm.ExecID, millis int3
 	if err != nil {
 		return nil, err
 	}
-	return &apiv1.WaitExecutionResponse{Ended: info.Status.Terminal(), Execution: execution(x.node, &info), Position: at.String()}, nil
+	resp := &apiv1.WaitExecutionResponse{Ended: info.Status.Terminal(), Execution: execution(x.node, &info), Position: at.String()}
+	if !resp.Ended {
+		v, _ := x.node.Gate.Stale(ctx)
+		resp.Execution.BlockingStall = wire.ValidText(v.BlockingStall(id))
+	}
+	return resp, nil
 }
 
 // reached waits until a task of one of these reference names has ended and is not tried

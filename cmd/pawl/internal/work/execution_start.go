@@ -115,7 +115,7 @@ func start(ctx context.Context, g *cli.Globals, cmd *cobra.Command, c *pawl.Clie
 	end, err := waitForEnd(ctx, c, res.ExecutionId, res.Position)
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
-		return &cli.AnswerError{Err: &cli.CodedError{Code: cli.ExitUnknown, Err: fmt.Errorf("execution %s was started, but did not finish within %s", res.ExecutionId, g.Timeout)}, Answer: res}
+		return &cli.AnswerError{Err: &cli.CodedError{Code: cli.ExitUnknown, Err: fmt.Errorf("execution %s was started, but did not finish within %s%s", res.ExecutionId, g.Timeout, stallAfterTimeout(ctx, c, res.ExecutionId))}, Answer: res}
 	case err != nil:
 		return &cli.AnswerError{Err: &cli.CodedError{Code: cli.ExitUnknown, Err: fmt.Errorf("execution %s was started, but its result is unknown: %w", res.ExecutionId, err)}, Answer: res}
 	}
@@ -192,6 +192,17 @@ func waitForEnd(ctx context.Context, c *pawl.Client, id, position string) (*apiv
 			return nil, err
 		}
 	}
+}
+
+// stallAfterTimeout returns a suffix for an error that names the stall of an execution, or "". ctx has already expired.
+func stallAfterTimeout(ctx context.Context, c *pawl.Client, id string) string {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), answerTime)
+	defer cancel()
+	res, _ := c.Executions().Wait(ctx, &apiv1.WaitExecutionRequest{ExecutionId: id, TimeoutMillis: 1}) // The caller reports the timeout anyway.
+	if reason, _, _ := strings.Cut(res.GetExecution().GetBlockingStall(), "\n"); reason != "" {
+		return "; it is stalled: " + reason
+	}
+	return ""
 }
 
 // parseRequestContext converts the values of --request-context, and checks the server's limits.

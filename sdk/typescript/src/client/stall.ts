@@ -10,9 +10,11 @@ const lookupMillis = 200
 export async function withStall(client: Client, executionId: string, error: unknown): Promise<unknown> {
   if (!executionId || !(error instanceof DOMException && error.name === 'TimeoutError')) return error
   const signal = AbortSignal.timeout(lookupMillis)
-  const response = await client.api.executions.get({ executionId }, { signal }).catch(() => undefined)
-  if (!response?.execution?.stalled) return error
-  const stallReason = response.execution.stallReason || 'a call is parked'
+  const request = { executionId, timeoutMillis: 1 }
+  const response = await client.api.executions.wait(request, { signal }).catch(() => undefined)
+  const execution = response?.execution
+  const stallReason = execution?.stalled ? execution.stallReason || 'a call is parked' : execution?.blockingStall
+  if (!stallReason) return error
   const stall = `the execution is stalled: ${stallReason}; run \`pawl execution why ${executionId}\``
   return Object.assign(new DOMException(`${error.message}; ${stall}`, error.name), { executionId, stallReason })
 }

@@ -394,7 +394,10 @@ type Execution struct {
 	ForwardOnly bool `protobuf:"varint,75,opt,name=forward_only,json=forwardOnly,proto3" json:"forward_only,omitempty"`
 	// The name of the step or child at which the execution is stalled, or "$function" for its own code.
 	// The search field stalledAt has the same value.
-	StalledAt     string `protobuf:"bytes,76,opt,name=stalled_at,json=stalledAt,proto3" json:"stalled_at,omitempty"`
+	StalledAt string `protobuf:"bytes,76,opt,name=stalled_at,json=stalledAt,proto3" json:"stalled_at,omitempty"`
+	// Set only if Wait or StartAndWait returns an open execution: the reason for its stall, or for that of an
+	// execution for which it waits. Without the permission execution.read, the text omits the error.
+	BlockingStall string `protobuf:"bytes,77,opt,name=blocking_stall,json=blockingStall,proto3" json:"blocking_stall,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -810,6 +813,13 @@ func (x *Execution) GetForwardOnly() bool {
 func (x *Execution) GetStalledAt() string {
 	if x != nil {
 		return x.StalledAt
+	}
+	return ""
+}
+
+func (x *Execution) GetBlockingStall() string {
+	if x != nil {
+		return x.BlockingStall
 	}
 	return ""
 }
@@ -7132,7 +7142,7 @@ var File_pawl_api_v1_execution_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\n" +
-	"\x1bpawl/api/v1/execution.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pawl/api/v1/call.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/repair.proto\x1a\x18pawl/api/v1/stream.proto\x1a\x16pawl/api/v1/task.proto\"\xda\x11\n" +
+	"\x1bpawl/api/v1/execution.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pawl/api/v1/call.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/repair.proto\x1a\x18pawl/api/v1/stream.proto\x1a\x16pawl/api/v1/task.proto\"\x81\x12\n" +
 	"\tExecution\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -7199,7 +7209,8 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x1bearlier_round_compensations\x18> \x01(\x05R\x19earlierRoundCompensations\x12!\n" +
 	"\fforward_only\x18K \x01(\bR\vforwardOnly\x12\x1d\n" +
 	"\n" +
-	"stalled_at\x18L \x01(\tR\tstalledAt\x1a:\n" +
+	"stalled_at\x18L \x01(\tR\tstalledAt\x12%\n" +
+	"\x0eblocking_stall\x18M \x01(\tR\rblockingStall\x1a:\n" +
 	"\fContextEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"s\n" +

@@ -60,7 +60,7 @@ class Waiter:
                     if value is not None or latest.status not in (pb.Execution.RUNNING, pb.Execution.PAUSED):
                         return value, latest
         with suppress(ClusterError, TimeoutError):  # A watch does not report every stall.
-            request = pb.GetExecutionRequest(execution_id=self._id)
+            request = pb.WaitExecutionRequest(execution_id=self._id, timeout_millis=1)
             latest = (await self._link.call(request, _STALL_LOOKUP_SECONDS)).execution
         raise self._timeout(f"has no state value {name!r}", latest)
 
@@ -89,7 +89,7 @@ class Waiter:
 
     def _timeout(self, problem: str, latest: pb.Execution) -> TimeoutError:
         """Returns the error of a wait that has timed out. latest is the last state that the wait has seen."""
-        reason = (latest.stall_reason or "a call is parked") if latest.stalled else ""
+        reason = (latest.stall_reason or "a call is parked") if latest.stalled else latest.blocking_stall
         stall = reason and f"; the execution is stalled: {reason}; run `pawl execution why {self._id}`"
         error = TimeoutError(f"execution {self._id} {problem} after the timeout{stall}")
         vars(error)["stall_reason"] = reason
