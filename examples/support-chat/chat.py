@@ -21,7 +21,7 @@ agent = Agent(
     name="support",
     deps_type=str,  # the tenant
     instructions="You answer questions about a shop's orders, and refund an order on request. Be brief.",
-    capabilities=[PawlDurability(stream=True, record_prompts=True)],
+    capabilities=[PawlDurability(publish="live", record_prompts=True)],
 )
 say = pawl.request("support_chat", "say", str, returns=str, starts=True)
 
@@ -79,7 +79,7 @@ async def pay_refund(tenant: str, order: str, cents: int) -> None:
     print(f"Refunded {usd(cents)} with the key refund/{tenant}/{order}", flush=True)
 
 
-@pawl.function(strict=True)
+@pawl.durable
 async def support_chat(tenant: str, history: str = "[]") -> None:
     """Answers messages until the conversation has been idle for a day."""
     messages = ModelMessagesTypeAdapter.validate_json(history)

@@ -20,7 +20,7 @@ class Payments:
     def __init__(self, merchant: str) -> None:
         self.merchant = merchant
 
-    @pawl.step(retries=5, timeout=30)
+    @pawl.step(timeout=30)
     async def charge(self, cents: int) -> str:
         # Pass pawl.attempt().idempotency_key to a real provider.
         return f"{self.merchant} charged {pawl.context()['tenant']} {cents}"
@@ -35,11 +35,11 @@ async def credit(tx: AsyncSession, account: str, cents: int) -> int:
     return balance
 
 
-@pawl.function(strict=True)
+@pawl.durable
 async def deposit(account: str, cents: int) -> dict[str, str | int]:
     return {"payment": await Payments.charge(cents), "balance": await credit(account, cents)}
 
 
-@pawl.function(strict=True)
+@pawl.durable
 async def welcome(account: str) -> int:
     return await credit(account, 100)

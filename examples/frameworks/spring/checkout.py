@@ -14,7 +14,7 @@ class Invoice:
 create_invoice = pawl.task("create_invoice", Invoice)
 
 
-@pawl.function(strict=True)
+@pawl.durable
 def checkout(order: str, cents: int) -> int:
     return create_invoice(order=order, cents=cents).number
 

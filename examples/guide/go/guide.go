@@ -40,11 +40,11 @@ var unlock = pawl.NewStep("unlock", func(_ context.Context, account string) (boo
 	return true, nil
 })
 
-var freeze = pawl.NewFunction("freeze", func(c *pawl.Context, account string) (bool, error) {
+var freeze = pawl.NewDurable("freeze", func(c *pawl.Context, account string) (bool, error) {
 	lock.Must(c, account)
 	defer pawl.Shield(c, func() { unlock.Must(c, account) })
 	return true, pawl.Sleep(c, time.Hour)
-}, pawl.StrictFunction())
+})
 
 var copyPages = pawl.NewStep("copy_pages", func(ctx context.Context, pages int) (int, error) {
 	page, _, err := pawl.LastCheckpoint[int](ctx)
@@ -86,7 +86,7 @@ func readText(ctx context.Context, run *pawl.Execution[bool]) (text string, err 
 
 var ask = pawl.NewInlineStep[string]("ask", pawl.Retries(3))
 
-var interview = pawl.NewFunction("interview", func(c *pawl.Context, questions []string) ([]string, error) {
+var interview = pawl.NewDurable("interview", func(c *pawl.Context, questions []string) ([]string, error) {
 	var history []string
 	for turn, question := range questions {
 		history = append(history, question)
@@ -96,4 +96,4 @@ var interview = pawl.NewFunction("interview", func(c *pawl.Context, questions []
 		history = append(history, answer)
 	}
 	return history, nil
-}, pawl.StrictFunction())
+})

@@ -91,13 +91,13 @@ var review = pawl.NewDurable("review", func(c *pawl.Context, _ struct{}) (bool, 
 	return result.Approved, err
 })
 
-var renew = pawl.NewFunction("renew", func(c *pawl.Context, order string) (string, error) {
+var renew = pawl.NewDurable("renew", func(c *pawl.Context, order string) (string, error) {
 	_, err := checkout.WithKey(order).WithDelay(30*24*time.Hour).Detach(c, 500)
 	if err != nil {
 		return "", err
 	}
 	return shipped.ToKey("checkout", order).Send(c, "P7") // or ToID(id)
-}, pawl.StrictFunction())
+})
 
 var download = pawl.NewStep("download", func(ctx context.Context, _ string) (string, error) {
 	attempt, _ := pawl.AttemptOf(ctx)
@@ -109,7 +109,7 @@ var encode = pawl.NewStep("encode", func(ctx context.Context, video string) (str
 	return attempt.StepDomain + "/" + video, nil
 })
 
-var publish = pawl.NewFunction("publish", func(c *pawl.Context, video string) (string, error) {
+var publish = pawl.NewDurable("publish", func(c *pawl.Context, video string) (string, error) {
 	host := download.Must(c, video) // returns the attempt's StepDomain
 	return encode.InDomain(host).Call(c, video)
-}, pawl.StrictFunction())
+})

@@ -8,9 +8,9 @@ import (
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
-var issueTicket = pawl.NewFunction("issue_ticket", func(c *pawl.Context, _ struct{}) ([]any, error) {
+var issueTicket = pawl.NewDurable("issue_ticket", func(c *pawl.Context, _ struct{}) ([]any, error) {
 	return []any{pawl.UUID(c), pawl.Now(c), pawl.Random(c), c.ExecutionID()}, nil
-}, pawl.StrictFunction())
+})
 
 var membership = pawl.NewDurable("membership", func(c *pawl.Context, month int) (int, error) {
 	charge.Must(c, 900)
@@ -35,18 +35,18 @@ var authorizeCard = pawl.NewStep("authorize_card", func(_ context.Context, cents
 	return true, nil
 })
 
-var choosePayment = pawl.NewFunction("choose_payment", func(c *pawl.Context, cents int) (string, error) {
+var choosePayment = pawl.NewDurable("choose_payment", func(c *pawl.Context, cents int) (string, error) {
 	_, err := authorizeCard.Call(c, cents)
 	var failure *pawl.CallError
 	if errors.As(err, &failure) && failure.Type == "Declined" {
 		return "invoice", nil
 	}
 	return "card", err
-}, pawl.StrictFunction())
+})
 
 var emailCustomer = pawl.NewStep("email_customer", mailbox.sender(""), pawl.StepTimeout(30*time.Second), pawl.Retries(0))
 
-var trackParcel = pawl.NewFunction("track_parcel", func(c *pawl.Context, _ struct{}) (string, error) {
+var trackParcel = pawl.NewDurable("track_parcel", func(c *pawl.Context, _ struct{}) (string, error) {
 	parcel, err := shipped.Wait(c, pawl.Timeout(72*time.Hour))
 	if errors.Is(err, pawl.ErrTimedOut) {
 		return "overdue", nil
@@ -55,13 +55,13 @@ var trackParcel = pawl.NewFunction("track_parcel", func(c *pawl.Context, _ struc
 	}
 	emailCustomer.Must(c, parcel)
 	return parcel, nil
-}, pawl.StrictFunction())
+})
 
-var closeAccount = pawl.NewFunction("close_account", func(c *pawl.Context, account string) (bool, error) {
+var closeAccount = pawl.NewDurable("close_account", func(c *pawl.Context, account string) (bool, error) {
 	lock.Must(c, account)
 	pawl.Compensate(c, unlock, account)
 	return authorizeCard.Call(c, 5000)
-}, pawl.StrictFunction())
+})
 
 var uploadRows = pawl.NewStep("upload_rows", func(ctx context.Context, rows int) (int, error) {
 	attempt, _ := pawl.AttemptOf(ctx)
@@ -76,64 +76,64 @@ var uploadRows = pawl.NewStep("upload_rows", func(ctx context.Context, rows int)
 	return rows, nil
 })
 
-var uploadTable = pawl.NewFunction("upload_table", func(c *pawl.Context, rows int) (int, error) {
+var uploadTable = pawl.NewDurable("upload_table", func(c *pawl.Context, rows int) (int, error) {
 	return uploadRows.Call(c, rows)
-}, pawl.StrictFunction())
+})
 
-var chargeInvoice = pawl.NewFunction("charge_invoice", func(c *pawl.Context, invoice string) (bool, error) {
+var chargeInvoice = pawl.NewDurable("charge_invoice", func(c *pawl.Context, invoice string) (bool, error) {
 	const cents = 500
 	charge.WithKey(invoice).Must(c, cents)
 	return charge.WithKey(invoice).Call(c, cents)
-}, pawl.StrictFunction())
+})
 
 var getRate = pawl.NewStep("get_rate", func(_ context.Context, carrier string) (int, error) {
 	return 100 * len(carrier), nil
 }, pawl.Shared())
 
-var listRates = pawl.NewFunction("list_rates", func(c *pawl.Context, carriers []string) ([]int, error) {
+var listRates = pawl.NewDurable("list_rates", func(c *pawl.Context, carriers []string) ([]int, error) {
 	rates, err := pawl.Each(c, carriers, 5, func(c *pawl.Context, carrier string) (int, error) {
 		return getRate.Call(c, carrier)
 	})
 	return rates, err
-}, pawl.StrictFunction())
+})
 
-var lowestRate = pawl.NewFunction("lowest_rate", func(c *pawl.Context, _ struct{}) (int, error) {
+var lowestRate = pawl.NewDurable("lowest_rate", func(c *pawl.Context, _ struct{}) (int, error) {
 	air := pawl.Spawn(c, func(c *pawl.Context) (int, error) { return getRate.Call(c, "air") })
 	rail := getRate.Go(c, "rail") // shorter, for one call
 	return min(air.Must(), rail.Must()), nil
-}, pawl.StrictFunction())
+})
 
-var firstRate = pawl.NewFunction("first_rate", func(c *pawl.Context, _ struct{}) (int, error) {
+var firstRate = pawl.NewDurable("first_rate", func(c *pawl.Context, _ struct{}) (int, error) {
 	_, rate, err := pawl.Race(c,
 		func(c *pawl.Context) (int, error) { return getRate.Call(c, "air") },
 		func(c *pawl.Context) (int, error) { return getRate.Call(c, "rail") })
 	return rate, err
-}, pawl.StrictFunction())
+})
 
-var reportDelay = pawl.NewFunction("report_delay", func(c *pawl.Context, _ struct{}) (string, error) {
+var reportDelay = pawl.NewDurable("report_delay", func(c *pawl.Context, _ struct{}) (string, error) {
 	parcel := shipped.Receive(c)
 	if pawl.Select(c, parcel, pawl.After(c, 24*time.Hour)) == 1 {
 		emailCustomer.Must(c, "delayed")
 	}
 	return parcel.Get()
-}, pawl.StrictFunction())
+})
 
-var buyGift = pawl.NewFunction("buy_gift", func(c *pawl.Context, _ struct{}) (string, error) {
+var buyGift = pawl.NewDurable("buy_gift", func(c *pawl.Context, _ struct{}) (string, error) {
 	parcel, err := checkout.Call(c, 500)
 	return parcel, err
-}, pawl.StrictFunction())
+})
 
-var refreshRates = pawl.NewFunction("refresh_rates", func(c *pawl.Context, carriers []string) ([]int, error) {
+var refreshRates = pawl.NewDurable("refresh_rates", func(c *pawl.Context, carriers []string) ([]int, error) {
 	return listRates.WithKey("rates").WithKeyFreeAtEnd().Call(c, carriers)
-}, pawl.StrictFunction())
+})
 
 var remoteRate = pawl.RemoteStep[string, int]("get_rate")
 var remoteRates = pawl.RemoteFunction[[]string, []int]("list_rates")
 
-var askShipping = pawl.NewFunction("ask_shipping", func(c *pawl.Context, _ struct{}) ([]int, error) {
+var askShipping = pawl.NewDurable("ask_shipping", func(c *pawl.Context, _ struct{}) ([]int, error) {
 	rates, err := remoteRates.Call(c, []string{"air"})
 	return append(rates, remoteRate.Must(c, "rail")), err
-}, pawl.StrictFunction())
+})
 
 var greetUser = mailbox.sender("greeted ")
 var screenUser = pawl.NewStep("screen_user", mailbox.sender("screened "),

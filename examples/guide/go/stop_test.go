@@ -9,7 +9,7 @@ import (
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
 
-var stoppable = pawl.NewFunction("stoppable", payUnlessStopped, pawl.MessageOrder("arrival"))
+var stoppable = pawl.NewDurable("stoppable", payUnlessStopped, pawl.MessageOrder("arrival"))
 
 func payUnlessStopped(c *pawl.Context, _ struct{}) (string, error) {
 	pawl.After(c, time.Hour).Must()
@@ -24,7 +24,7 @@ func payUnlessStopped(c *pawl.Context, _ struct{}) (string, error) {
 }
 
 func TestStopWinsUntilTheTimerEnds(t *testing.T) {
-	inCodeOrder := pawl.NewFunction("stoppable_in_code_order", payUnlessStopped, pawl.MessageOrder("code"))
+	inCodeOrder := pawl.NewDurable("stoppable_in_code_order", payUnlessStopped, pawl.MessageOrder("code"))
 	for order, approval := range map[string]*pawl.Function[struct{}, string]{"arrival": stoppable, "code": inCodeOrder} {
 		cluster := serve(t, sdktest.Only(approval))
 		for _, test := range []struct{ early, late, want string }{

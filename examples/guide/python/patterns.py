@@ -51,7 +51,7 @@ def email_customer(text: str) -> None:
     mailbox.append(text)
 
 
-@pawl.function(strict=True)
+@pawl.durable
 def track_parcel() -> str:
     try:
         parcel = shipped.wait(timeout=timedelta(days=3))

@@ -50,8 +50,7 @@ def test_errors_and_cancellation(pawl_sandbox: Sandbox) -> None:
         faults=["timeout during email_customer"],
         check=lambda outcome: results.append(outcome.output),
     )
-    assert None in results  # The step's timeout has failed the function.
-    assert "overdue" not in results
+    assert set(results) == {"P7"}  # The function never receives the step's timeout.
 
 
 def test_parallel_work_children_and_timers(pawl_sandbox: Sandbox) -> None:

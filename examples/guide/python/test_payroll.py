@@ -1,4 +1,4 @@
-"""The batch of independent items in docs/children.md."""
+"""A retry of a classic batch repeats only its failed items."""
 
 import pytest
 

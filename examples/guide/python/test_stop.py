@@ -8,7 +8,7 @@ import pawl
 from pawl.testing import Sandbox
 
 
-@pawl.function(message_order="arrival")
+@pawl.durable(message_order="arrival")
 def pay_unless_stopped() -> str:
     pawl.sleep(3600)
 
@@ -23,7 +23,7 @@ def pay_unless_stopped() -> str:
 @pytest.mark.parametrize("code_order", [False, True])
 def test_stop_wins_until_the_timer_ends(code_order: bool, caplog: pytest.LogCaptureFixture) -> None:
     body = inspect.unwrap(pay_unless_stopped)
-    function = pawl.Function(body, message_order="code") if code_order else pay_unless_stopped
+    function = pawl.Function(body, rules="0.6", message_order="code") if code_order else pay_unless_stopped
     cases = [("go stop", 0, "stopped"), ("stop go", 0, "stopped"), ("go", 3602, "stopped"), ("go", 0, "paid")]
     with Sandbox(function) as sandbox:
         for early, late_stop, expected in cases:

@@ -16,7 +16,7 @@ export const checkout = pawl.durableFn('checkout', async (cents: number) => {
 export const lock = pawl.step('lock', (account: string) => void locks.add(account))
 export const unlock = pawl.step('unlock', (account: string) => locks.delete(account))
 
-export const freeze = pawl.fn('freeze', { strict: true }, async (account: string) => {
+export const freeze = pawl.durableFn('freeze', async (account: string) => {
   await lock(account)
   try {
     await pawl.sleep('1h')
@@ -96,7 +96,7 @@ export const review = pawl.durableFn('review', async () => {
   return (await answer).approved === true
 })
 
-export const renew = pawl.fn('renew', { strict: true }, async (order: string) => {
+export const renew = pawl.durableFn('renew', async (order: string) => {
   await checkout.options({ key: order, delay: '30 days' }).detach(500)
   await shipped.to(checkout, { key: order })('P7') // or to({ id })
 })
@@ -104,14 +104,14 @@ export const renew = pawl.fn('renew', { strict: true }, async (order: string) =>
 const download = pawl.step<string, string>('download', () => pawl.attempt().stepDomain ?? '')
 const encode = pawl.step('encode', (video: string) => `${pawl.attempt().stepDomain}/${video}`)
 
-export const publish = pawl.fn('publish', { strict: true }, async (video: string) => {
+export const publish = pawl.durableFn('publish', async (video: string) => {
   const host = await download(video) // returns pawl.attempt().stepDomain
   return encode.options({ domain: host })(video)
 })
 
 const ask = pawl.inlineStep<string>('ask', { retries: 3 })
 
-export const interview = pawl.fn('interview', { strict: true }, async (questions: string[]) => {
+export const interview = pawl.durableFn('interview', async (questions: string[]) => {
   const history: string[] = []
   for (const [turn, question] of questions.entries()) {
     history.push(question)

@@ -3,7 +3,7 @@ import * as pawl from '@pawlhq/sdk'
 import { charge, checkout, lock, shipped, unlock } from './guide.js'
 import { exportReady, mailbox, uploadRow } from './pattern-fakes.js'
 
-export const issueTicket = pawl.fn('issue_ticket', { strict: true }, async () => {
+export const issueTicket = pawl.durableFn('issue_ticket', async () => {
   return [pawl.uuid(), pawl.now().toISOString(), String(pawl.random()), pawl.executionId()]
 })
 
@@ -22,7 +22,7 @@ const authorizeCard = pawl.step('authorize_card', (cents: number) => {
   if (cents > 1000) throw new pawl.Terminal('over the limit', { type: 'Declined' })
 })
 
-export const choosePayment = pawl.fn('choose_payment', { strict: true }, async (cents: number) => {
+export const choosePayment = pawl.durableFn('choose_payment', async (cents: number) => {
   try {
     await authorizeCard(cents)
   } catch (error) {
@@ -38,7 +38,7 @@ export const emailCustomer = pawl.step(
   (text: string) => void mailbox.push(text),
 )
 
-export const trackParcel = pawl.fn('track_parcel', { strict: true }, async () => {
+export const trackParcel = pawl.durableFn('track_parcel', async () => {
   let parcel
   try {
     parcel = await shipped.wait({ timeout: '3 days' })
@@ -50,7 +50,7 @@ export const trackParcel = pawl.fn('track_parcel', { strict: true }, async () =>
   return parcel
 })
 
-export const closeAccount = pawl.fn('close_account', { strict: true }, async (account: string) => {
+export const closeAccount = pawl.durableFn('close_account', async (account: string) => {
   await lock(account)
   pawl.compensate(unlock, account)
   await authorizeCard(5000)
@@ -63,53 +63,53 @@ const uploadRows = pawl.step('upload_rows', async (rows: number) => {
   }
 })
 
-export const uploadTable = pawl.fn('upload_table', { strict: true }, async (rows: number) => uploadRows(rows))
+export const uploadTable = pawl.durableFn('upload_table', async (rows: number) => uploadRows(rows))
 
-export const chargeInvoice = pawl.fn('charge_invoice', { strict: true }, async (invoice: string) => {
+export const chargeInvoice = pawl.durableFn('charge_invoice', async (invoice: string) => {
   const cents = 500
   for (let i = 0; i < 2; i++) await charge.options({ key: invoice })(cents)
 })
 
 const getRate = pawl.step('get_rate', { shared: true }, (carrier: string) => 100 * carrier.length)
 
-const listRates = pawl.fn('list_rates', { strict: true }, async (carriers: string[]) => {
+const listRates = pawl.durableFn('list_rates', async (carriers: string[]) => {
   const rates = await pawl.each(carriers, (carrier) => getRate(carrier), { limit: 5 })
   return rates
 })
 
-export const lowestRate = pawl.fn('lowest_rate', { strict: true }, async () => {
+export const lowestRate = pawl.durableFn('lowest_rate', async () => {
   const air = pawl.spawn(() => getRate('air'))
   const rail = await getRate('rail')
   return Math.min(await air, rail)
 })
 
-export const firstRate = pawl.fn('first_rate', { strict: true }, async () => {
+export const firstRate = pawl.durableFn('first_rate', async () => {
   return pawl.race(
     () => getRate('air'),
     () => getRate('rail'),
   )
 })
 
-export const reportDelay = pawl.fn('report_delay', { strict: true }, async () => {
+export const reportDelay = pawl.durableFn('report_delay', async () => {
   const parcel = shipped.wait()
   const first = await Promise.race([parcel, pawl.sleep('1 day')])
   if (first === undefined) await emailCustomer('delayed')
   return parcel
 })
 
-export const buyGift = pawl.fn('buy_gift', { strict: true }, async () => {
+export const buyGift = pawl.durableFn('buy_gift', async () => {
   const parcel = await checkout(500)
   await emailCustomer(parcel)
 })
 
-export const refreshRates = pawl.fn('refresh_rates', { strict: true }, async (carriers: string[]) => {
+export const refreshRates = pawl.durableFn('refresh_rates', async (carriers: string[]) => {
   return listRates.options({ key: 'rates', ifExists: 'fail-if-running' })(carriers)
 })
 
 const remoteRate = pawl.remoteStep<string, number>('get_rate')
 const remoteRates = pawl.remoteFn<string[], number[]>('list_rates')
 
-export const askShipping = pawl.fn('ask_shipping', { strict: true }, async () => {
+export const askShipping = pawl.durableFn('ask_shipping', async () => {
   return [await remoteRate('air'), ...(await remoteRates(['rail']))]
 })
 

@@ -4,7 +4,7 @@ import { test } from 'node:test'
 import * as pawl from '@pawlhq/sdk'
 import { testKit } from '@pawlhq/sdk/testing'
 
-const approval = pawl.fn('approval', { messageOrder: 'arrival' }, payUnlessStopped)
+const approval = pawl.durableFn('approval', { messageOrder: 'arrival' }, payUnlessStopped)
 
 async function payUnlessStopped(): Promise<string> {
   await pawl.sleep('1h')
@@ -16,7 +16,7 @@ async function payUnlessStopped(): Promise<string> {
   return 'paid'
 }
 
-const inCodeOrder = pawl.fn('approval_in_code_order', { messageOrder: 'code' }, payUnlessStopped)
+const inCodeOrder = pawl.durableFn('approval_in_code_order', { messageOrder: 'code' }, payUnlessStopped)
 
 for (const [messageOrder, declared] of Object.entries({ arrival: approval, code: inCodeOrder })) {
   test(`stop wins until the timer ends, in ${messageOrder} order`, async (t) => {

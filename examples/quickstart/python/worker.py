@@ -6,7 +6,7 @@ def calculate_tax(total: int) -> int:
     return total // 5
 
 
-@pawl.function(strict=True)
+@pawl.durable
 def process_order(total: int) -> dict:
     tax = calculate_tax(total)
     parcel = pawl.wait_for("fulfilled", dict)

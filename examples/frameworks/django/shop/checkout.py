@@ -13,7 +13,7 @@ class Parcel:
 shipped = pawl.Signal("shipped", Parcel)
 
 
-@pawl.step(retries=5, timeout=30)
+@pawl.step(timeout=30)
 def charge(cents: int) -> str:
     # The primary key makes the insert idempotent.
     values = {"tenant": pawl.context()["tenant"], "cents": cents}
@@ -21,7 +21,7 @@ def charge(cents: int) -> str:
     return f"charged {payment.tenant} {payment.cents}"
 
 
-@pawl.function(strict=True)
+@pawl.durable
 def checkout(cents: int) -> dict[str, str]:
     payment = charge(cents)
     parcel = shipped.wait(timeout=timedelta(days=3))

@@ -4,9 +4,9 @@ import type { BillingService } from './billing.service.js'
 export const billing = pawl.resource<BillingService>('billing')
 export const shipped = pawl.signal<{ tracking: string }>('shipped')
 
-export const charge = billing.step('charge', { retries: 5, timeout: '30s' })
+export const charge = billing.step('charge', { timeout: '30s' })
 
-export const checkout = pawl.fn('checkout', { strict: true }, async (order: { cents: number }) => {
+export const checkout = pawl.durableFn('checkout', async (order: { cents: number }) => {
   const payment = await charge(order.cents)
   const { tracking } = await shipped.wait({ timeout: '3 days' })
   return { payment, tracking }

@@ -23,11 +23,11 @@ var (
 	})
 	RefundOrder = pawl.NewStep("refund_order", func(_ context.Context, order string) (string, error) {
 		return "Order " + order + " was refunded.", nil
-	}, pawl.Strict())
+	})
 )
 
 // SupportAgent answers a question in at most ten turns.
-var SupportAgent = pawl.NewFunction("support_agent", func(c *pawl.Context, r Request) (string, error) {
+var SupportAgent = pawl.NewDurable("support_agent", func(c *pawl.Context, r Request) (string, error) {
 	messages := []string{r.Question}
 	for range 10 {
 		switch reply := AskModel.Must(c, messages); reply.Tool {
@@ -46,4 +46,4 @@ var SupportAgent = pawl.NewFunction("support_agent", func(c *pawl.Context, r Req
 		}
 	}
 	return "", pawl.Terminal(errors.New("no answer after 10 turns"))
-}, pawl.StrictFunction())
+})

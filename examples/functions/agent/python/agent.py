@@ -21,7 +21,7 @@ async def refund_order(order: str) -> str:
     return f"Order {order} was refunded."
 
 
-@pawl.function(strict=True)
+@pawl.durable
 async def support_agent(question: str) -> str:
     messages = [question]
     for _ in range(10):

@@ -6,13 +6,9 @@ export const askModel = pawl.step('ask_model', (messages: string[]) => generate(
 
 // The tools stand in for a shop's API.
 export const lookUpOrder = pawl.step('look_up_order', (order: string) => `Order ${order} was lost in the mail.`)
-export const refundOrder = pawl.step(
-  'refund_order',
-  { strict: true },
-  (order: string) => `Order ${order} was refunded.`,
-)
+export const refundOrder = pawl.step('refund_order', (order: string) => `Order ${order} was refunded.`)
 
-export const supportAgent = pawl.fn('support_agent', { strict: true }, async (request: { question: string }) => {
+export const supportAgent = pawl.durableFn('support_agent', async (request: { question: string }) => {
   const messages = [request.question]
   for (let turn = 0; turn < 10; turn++) {
     const reply = await askModel(messages)

@@ -33,7 +33,7 @@ var SendLinks = pawl.NewStep("send_links", func(ctx context.Context, e Email) (s
 })
 
 // ApproveByLink returns "approved", "rejected" or "expired".
-var ApproveByLink = pawl.NewFunction("approve_by_link", func(c *pawl.Context, p Purchase) (string, error) {
+var ApproveByLink = pawl.NewDurable("approve_by_link", func(c *pawl.Context, p Purchase) (string, error) {
 	answer := pawl.NewCallback[struct{ Decision string }](c, pawl.Timeout(72*time.Hour))
 	SendLinks.Must(c, Email{p, answer.Handle})
 	switch body, err := answer.Get(); {
@@ -45,4 +45,4 @@ var ApproveByLink = pawl.NewFunction("approve_by_link", func(c *pawl.Context, p 
 		return "approved", nil
 	}
 	return "rejected", nil
-}, pawl.StrictFunction())
+})

@@ -20,7 +20,7 @@ def send_links(manager: str, cents: int, answer: pawl.Callback) -> None:
     print(f"To {manager}: approve {cents} cents?\nYes: {url}?decision=approve\nNo: {url}?decision=reject", flush=True)
 
 
-@pawl.function(strict=True)
+@pawl.durable
 def approve_by_link(manager: str, cents: int) -> str:
     answer = pawl.callback(Answer, timeout=timedelta(days=3))
     send_links(manager, cents, answer.handle)

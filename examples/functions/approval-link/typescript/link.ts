@@ -17,7 +17,7 @@ const sendLinks = pawl.step('send_links', async (input: Purchase & { answer: paw
   await mailer.get()(input.manager, text)
 })
 
-export const approveByLink = pawl.fn('approve_by_link', { strict: true }, async (purchase: Purchase) => {
+export const approveByLink = pawl.durableFn('approve_by_link', async (purchase: Purchase) => {
   const answer = pawl.callback({ schema: Answer, timeout: '3 days' })
   await sendLinks({ ...purchase, answer: answer.handle })
   try {

@@ -35,7 +35,7 @@ var PlaceOrder = pawl.NewStep("place_order", func(_ context.Context, items []Ite
 
 // Cart returns the ordered items, or none if it is idle for a day. An item that is sent with OrStart
 // during the checkout goes to a new cart.
-var Cart = pawl.NewFunction("cart", func(c *pawl.Context, _ Shopper) ([]Item, error) {
+var Cart = pawl.NewDurable("cart", func(c *pawl.Context, _ Shopper) ([]Item, error) {
 	var items []Item
 	checkout := Checkout.Receive(c)
 	for {
@@ -58,4 +58,4 @@ var Cart = pawl.NewFunction("cart", func(c *pawl.Context, _ Shopper) ([]Item, er
 			request.Reply(c, len(items))
 		}
 	}
-}, pawl.StrictFunction())
+})

@@ -25,7 +25,7 @@ def place_order(customer: str, items: list[Item]) -> None:
     log.info("%s ordered %s", customer, items)
 
 
-@pawl.function(strict=True)
+@pawl.durable
 def cart(customer: str) -> list[Item]:
     """Returns the ordered items, or an empty list if the cart is idle for a day."""
     items: list[Item] = []

@@ -14,7 +14,7 @@ test('a cart answers every request, including one that arrives during the checko
   assert.equal(await kit.run(add, pen, { key: 'click-1' }), 1)
   assert.equal(await kit.run(add, pen, { key: 'click-1' }), 1)
   await assert.rejects(kit.run(add, { ...pen, count: 0 }), { type: 'Invalid' })
-  await assert.rejects(kit.run(add, { ...pen, count: 1.5 }), { type: 'BadRequest', errorMessage: /count/ })
+  await assert.rejects(kit.run(add, { ...pen, count: 1.5 }), { name: 'PayloadError', message: /count/ })
 
   kit.mock(placeOrder, async () => void (await add.start(ink, { key: 'late' })))
   assert.deepEqual(await kit.run(close, undefined), [pen])

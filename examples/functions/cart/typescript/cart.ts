@@ -14,7 +14,7 @@ export const placeOrder = pawl.step('place_order', ({ customer, items }: { custo
 })
 
 /** Returns the ordered items, or an empty list if the cart is idle for a day. */
-export const cart = pawl.fn('cart', { strict: true, input: Owner }, async ({ customer }) => {
+export const cart = pawl.durableFn('cart', { input: Owner }, async ({ customer }) => {
   const items: Item[] = []
   for (;;) {
     const next = await pawl.race(

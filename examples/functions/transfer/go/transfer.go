@@ -26,7 +26,7 @@ var (
 )
 
 // Account has one balance for each key.
-var Account = pawl.NewStrictEntity[Money]("Account")
+var Account = pawl.NewEntity[Money]("Account")
 
 // Each method returns the new balance.
 var (
@@ -36,7 +36,7 @@ var (
 		}
 		balance.Cents += in.Cents
 		return balance.Cents, nil
-	})
+	}, pawl.Rules("0.6"))
 	Withdraw = pawl.NewMethod(Account, "withdraw", func(_ *pawl.Context, balance *Money, in Money) (int, error) {
 		if in.Cents < 1 {
 			return 0, errInvalid
@@ -46,12 +46,12 @@ var (
 		}
 		balance.Cents -= in.Cents
 		return balance.Cents, nil
-	})
+	}, pawl.Rules("0.6"))
 	// Reverse undoes a deposit. It may overdraw the account, because the money may have been spent.
 	Reverse = pawl.NewMethod(Account, "reverse", func(_ *pawl.Context, balance *Money, in Money) (int, error) {
 		balance.Cents -= in.Cents
 		return balance.Cents, nil
-	})
+	}, pawl.Rules("0.6"))
 )
 
 // SendReceipt is a placeholder for a call to another service.
@@ -62,7 +62,7 @@ var SendReceipt = pawl.NewStep("send_receipt", func(_ context.Context, o Order) 
 
 // Transfer locks one account at a time, so opposite transfers cannot deadlock. If it fails or is canceled,
 // the server undoes exactly the calls that have completed.
-var Transfer = pawl.NewFunction("transfer", func(c *pawl.Context, o Order) (struct{}, error) {
+var Transfer = pawl.NewDurable("transfer", func(c *pawl.Context, o Order) (struct{}, error) {
 	amount := Money{o.Cents}
 	if _, err := Withdraw.On(o.Source).CompensatedBy(Deposit).Call(c, amount); err != nil {
 		return struct{}{}, err
@@ -71,4 +71,4 @@ var Transfer = pawl.NewFunction("transfer", func(c *pawl.Context, o Order) (stru
 		return struct{}{}, err
 	}
 	return SendReceipt.Call(c, o)
-}, pawl.StrictFunction())
+})

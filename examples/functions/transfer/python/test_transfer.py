@@ -10,9 +10,10 @@ ada, bob = pawl.ref(Account, "ada"), pawl.ref(Account, "bob")
 @pytest.mark.pawl(Account, send_receipt, transfer)
 def test_crashes_failures_and_cancellations_conserve_money(pawl_sandbox: Sandbox) -> None:
     ada.deposit.run(100)
-    for cents, error in (101, "InsufficientFunds"), (-1, "BadRequest"):
-        with pytest.raises(pawl.ExecutionFailed, match=error):
-            transfer.run("ada", "bob", cents)
+    with pytest.raises(pawl.ExecutionFailed, match="InsufficientFunds"):
+        transfer.run("ada", "bob", 101)
+    with pytest.raises(pawl.PayloadError, match="greater than 0"):
+        transfer.run("ada", "bob", -1)
 
     # The receipt is delayed, so this cancellation follows both balance changes.
     pawl_sandbox.mock(send_receipt, pawl.Snooze(600), None)

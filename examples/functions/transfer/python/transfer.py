@@ -10,7 +10,7 @@ import pawl
 log = logging.getLogger(__name__)
 
 
-@pawl.entity(strict=True)
+@pawl.entity(rules="0.6")
 @dataclass
 class Account:
     cents: int = 0
@@ -37,8 +37,8 @@ def send_receipt(source: str, target: str, cents: int) -> None:
     log.info("moved %d cents from %s to %s", cents, source, target)
 
 
-@pawl.function(strict=True)
-def transfer(source: str, target: str, cents: int) -> None:
+@pawl.durable
+def transfer(source: str, target: str, cents: PositiveInt) -> None:
     """Locks one account at a time, so opposite transfers cannot deadlock."""
     payer, payee = pawl.ref(Account, source), pawl.ref(Account, target)
     # After a failure or a cancellation, the server undoes exactly the calls that have completed.

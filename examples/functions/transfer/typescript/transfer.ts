@@ -16,7 +16,7 @@ export const account = pawl.entity(
     /** Undoes a deposit. It may overdraw the account, because the money may have been spent. */
     reverse: pawl.method({ input: Amount }, (state, { cents }) => (state.cents -= cents)),
   },
-  { strict: true },
+  { rules: '0.6' },
 )
 
 // This step is a placeholder for a call to another service.
@@ -25,7 +25,7 @@ export const sendReceipt = pawl.step('send_receipt', { input: Transfer }, ({ sou
 })
 
 /** Locks one account at a time, so opposite transfers cannot deadlock. */
-export const transfer = pawl.fn('transfer', { strict: true, input: Transfer }, async ({ source, target, cents }) => {
+export const transfer = pawl.durableFn('transfer', { input: Transfer }, async ({ source, target, cents }) => {
   const [payer, payee] = [account(source), account(target)]
   // After a failure or a cancellation, the server undoes exactly the calls that have completed.
   await payer.withdraw.options({ compensation: payer.deposit })({ cents })
