@@ -19,11 +19,12 @@ AGENTS_PYTEST = $(AGENTS_ENV) $(if $(shell $(LOOPBACK_ONLY) echo available 2>/de
 AGENTS_SECOND = $(patsubst %,$(AGENTS)/test_%.py,storage recorded_values tool_values mcp_server differential_openai differential_pydantic)
 AGENTS_THIRD = $(patsubst %,$(AGENTS)/test_%.py,forward_only openai_runs pydantic_runs differential_forward)
 AGENTS_FOURTH = $(patsubst %,$(AGENTS)/test_%.py,declared_rules ordinary_patterns langchain repeated_tools)
+AGENTS_FIFTH = $(AGENTS)/test_payment_safety.py
 agents-test:
 	$(AGENTS_PYTEST) $(AGENTS_SECOND) & second=$$!; $(AGENTS_PYTEST) $(AGENTS_THIRD) & third=$$!; \
-	  $(AGENTS_PYTEST) $(AGENTS_FOURTH) & fourth=$$!; \
-	  $(AGENTS_PYTEST) $(AGENTS) $(addprefix --ignore=,$(AGENTS_SECOND) $(AGENTS_THIRD) $(AGENTS_FOURTH)); status=$$?; \
-	  wait $$second || status=1; wait $$fourth || status=1; wait $$third && exit $$status
+	  $(AGENTS_PYTEST) $(AGENTS_FOURTH) & fourth=$$!; $(AGENTS_PYTEST) $(AGENTS_FIFTH) & fifth=$$!; \
+	  $(AGENTS_PYTEST) $(AGENTS) $(addprefix --ignore=,$(AGENTS_SECOND) $(AGENTS_THIRD) $(AGENTS_FOURTH) $(AGENTS_FIFTH)); status=$$?; \
+	  wait $$second || status=1; wait $$fourth || status=1; wait $$fifth || status=1; wait $$third && exit $$status
 
 agents-lint: agents-packages python-sdk-packages
 	MYPYPATH=$(PY_SDK)/src $(PY_BIN)/mypy --config-file $(PY_SDK)/pyproject.toml --cache-dir $(AGENTS)/.mypy_cache \

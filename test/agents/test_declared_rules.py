@@ -132,10 +132,9 @@ def test_the_tokens_of_a_tool_that_fails_permanently_are_reported(sandbox, frame
     code["broken"] = 9
     model.play(sub_agent_script)
     run = sandbox.start(forward_desk, framework, "raising")
-    sandbox.advance(60)
+    (failure_of if framework == "openai" else stall_of)(run)  # The other agents would pass the error to the model.
     (total,) = eventually(lambda: usage_reports(run))
     assert 2000 < total < 2100
-    eventually(lambda: run.info().status != "RUNNING")
 
 
 @all_frameworks

@@ -7,6 +7,7 @@ import { currentRun, existingRun } from './agent.js'
 import type { AgentCall } from './agent-call.js'
 import { hasTracer } from './framework.js'
 import { isIntercepted, type OutputSpec, parseEagerly } from './output.js'
+import { enterSubAgent } from './sub-agent-keys.js'
 import { countSubAgentUsage } from './usage.js'
 
 const requesting = new AsyncLocalStorage<{ call: AgentCall | undefined }>()
@@ -21,7 +22,7 @@ const observer: ai.Telemetry = {
   onStart(event) {
     if (event.operationId !== 'ai.generateText' && event.operationId !== 'ai.streamText') return
     const run = currentRun()
-    if (!run) return
+    if (!run) return enterSubAgent()
     const call = run.startCall(event.callId)
     call.output = Object(event).output as OutputSpec | undefined
     call.streams = event.operationId === 'ai.streamText'

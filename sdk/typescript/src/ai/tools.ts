@@ -16,6 +16,7 @@ import { type AgentRun, type AgentSteps, currentRun } from './agent.js'
 import { meterToolAttempt } from './billing.js'
 import { restoreJsonText, type StoredOutput, storeJsonText } from './json-text.js'
 import { withIdempotencyKey } from './mcp.js'
+import { guardKey } from './sub-agent-keys.js'
 import { type ContextChanges, ContextSnapshot } from './tool-context.js'
 import { type RaisedError, restoreRaised, selectError, storeRaised, terminalOfCall } from './tool-errors.js'
 import { ErrorForModel, RaisedForModel, type StoredError, storeError, toData } from './tool-results.js'
@@ -297,6 +298,7 @@ async function runTool(call: ToolCall, snapshot: ContextSnapshot, usage: () => U
   const { forwardOnly, config } = run.activation
   const { signal, cancelSignal, idempotencyKey } = attempt()
   cancelSignal.throwIfAborted()
+  if (forwardOnly) guardKey(requireStep('a tool'))
   const context = snapshot.copy()
   const inputCopy = withIdempotencyKey(tool, new ContextSnapshot(input).copy().value, idempotencyKey)
   const onYield = () => {

@@ -198,3 +198,18 @@ test('a tool whose attempts use tokens is parked after five retries, and a crash
   await run.result()
   assert.equal(Object((await usageCalls(run, 'costly'))[0]?.output.usage).total, 8 * 15)
 })
+
+testModes('a tool can read its idempotency key, but its plain sub-agent cannot', async (t, mode, name) => {
+  const delegateCall = { calls: { delegate: order } }
+  const { model } = await scriptedModel(t, [delegateCall, ok, delegateCall, payCall, ok])
+  const keys: string[] = []
+  const pay = toolOf(() => keys.push(pawl.attempt().idempotencyKey))
+  const delegate = toolOf(async () => {
+    const result = await ai[`${mode}Text`]({ model, prompt, tools: { pay } })
+    if (await result.text) keys.push(pawl.attempt().idempotencyKey)
+  })
+  const agent = new ai.ToolLoopAgent(durable(name, { model, tools: { delegate } }))
+  const run = await serveForwardOnly(t, async () => (await agent.generate({ prompt })).text).start()
+  await assert.rejects(run.result(), /a sub-agent without durable\(\) would share/)
+  assert.equal(keys.length, 1)
+})

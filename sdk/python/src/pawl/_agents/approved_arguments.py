@@ -2,6 +2,7 @@
 
 import copy
 import json
+from collections import Counter
 from collections.abc import Callable
 from typing import NoReturn
 
@@ -34,6 +35,7 @@ class ApprovedArguments:
         self._by_key: dict[str, Record] = {}
         self._pending: dict[str, dict[str, Record]] = {}  # by input digest and call key
         self._originals: dict[str, tuple[str, Record, Validate]] = {}  # by call id
+        self._steps: Counter[str] = Counter()  # by call key; a hook may run a call again with other arguments
 
     def record(self, key: str, input: Record, validate: Validate) -> None:
         """Records the arguments when a call first needs approval. The key identifies the call within the function."""
@@ -76,6 +78,18 @@ class ApprovedArguments:
             return arguments
         return _restore_or_stall(f"started call {key}", input, arguments, stored)
 
+    def pin_edited(self, key: str, input: Record, arguments: Record) -> Record:
+        """Like pin, but for a tool step. It adds a record only if the arguments differ from the recorded ones."""
+        self._steps[key] += 1
+        step, finished = f"{key}/{self._steps[key]}", has_finished_step(input)
+        if step + _START not in self._loaded:
+            if finished or input_digest(self._by_key.get(key, {})) == input_digest(_stored(input, arguments)):
+                return arguments
+        elif finished:
+            self._load_or_store(step + _START, input, lambda: None)
+            return arguments
+        return self.pin(step, input, arguments)
+
     def _load_or_store(self, key: str, input: Record, validate: Validate) -> Record:
         branch, name = enter("an agent"), _name(input)
         for record, data in self._loaded.get(key, ()):
@@ -86,8 +100,7 @@ class ApprovedArguments:
         if (arguments := validate()) is None:
             return {}
         # Validation can rename a masked field, so all arguments are masked.
-        values = {parameter: value_record(value, len(arguments)) for parameter, value in arguments.items()}
-        stored = {"input": input_digest(input), "arguments": values}
+        stored = _stored(input, arguments)
         text = to_json({"call": key, MASKED_KEY: stored})
         branch.machine.call(branch, Call(VALUE, name, text, digest(f"{key}:{self._count}")))
         return stored
@@ -106,6 +119,11 @@ def copy_arguments(arguments: Record) -> Record:
 
 def input_digest(input: Record) -> str:
     return f"{digest_value(input, to_json(input)):x}"
+
+
+def _stored(input: Record, arguments: Record) -> Record:
+    values = {parameter: value_record(value, len(arguments)) for parameter, value in arguments.items()}
+    return {"input": input_digest(input), "arguments": values}
 
 
 def _name(input: Record) -> str:

@@ -30,6 +30,10 @@ class ToolRun:
     effects: list[Promise] = field(default_factory=list)
     has_result: bool = True
 
+    def has_tool_effects(self) -> bool:
+        """Reports whether the run has made any call other than a model call."""
+        return any(not (item.record and item.record.name.endswith(".model")) for item in self.effects)
+
     def describe(self) -> str:
         ref = self.effects[0].record.ref if self.effects[0].record else ""
         return f"the call {self.input['id']} of the tool {self.input['name']} has made the call {ref}"
@@ -59,6 +63,18 @@ def single_run(key: str, input: Record) -> Iterator[ToolRun]:
     except BaseException:
         run.has_result = False
         raise
+    finally:
+        enclosing_runs.set(outer)
+
+
+@contextlib.contextmanager
+def resumable_run(key: str, input: Record) -> Iterator[ToolRun]:
+    """Collects the effects of a sub-agent across its interruptions. In a classic function, it collects nothing."""
+    runs, outer = invocation_of("an agent")[1].adapters.setdefault(resumable_run, {}), enclosing_runs.get()
+    run = runs.setdefault(key, ToolRun(input))
+    enclosing_runs.set((*outer, run) if is_forward_only() else outer)
+    try:
+        yield run
     finally:
         enclosing_runs.set(outer)
 

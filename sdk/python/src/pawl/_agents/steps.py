@@ -13,6 +13,7 @@ from typing import Any, Literal, TypedDict
 from pawl._agents.context import ContextSnapshot, is_mutable, mutable_objects
 from pawl._agents.declared_context import DeclaredSnapshot, context_problem
 from pawl._agents.provider_errors import Rejected
+from pawl._agents.sub_agent_keys import step_key
 from pawl._calls import invocation_of
 from pawl._context import IN_FUNCTION_CAVEAT, NEEDS_IN_FUNCTION, current_tool, inside_function_tool
 from pawl._duration import Duration
@@ -258,7 +259,7 @@ def mcp_metadata(tool: str, arguments: Any, explicit: Record | None) -> Record:
     # If the step is this MCP tool, a hook may add varying arguments. Any other step may reorder its calls in a retry.
     call = tool if tool == current_tool.get() else f"{tool}:{digest_value(arguments, to_json(arguments))}"
     calls[call] += 1
-    key = hashlib.sha256(f"{attempt().idempotency_key}:{call}:{calls[call]}".encode()).hexdigest()[:32]
+    key = hashlib.sha256(f"{step_key()}:{call}:{calls[call]}".encode()).hexdigest()[:32]
     return {_MCP_KEY: key, **(explicit or {})}
 
 

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from typing import NoReturn
 
 from pawl._agents.approved_arguments import ApprovedArguments, Validate
-from pawl._agents.single_run import ToolRun, check_results, single_run
+from pawl._agents.single_run import ToolRun, check_results, resumable_run, single_run
 from pawl._agents.steps import Record, is_forward_only
 from pawl._calls import _recorded, invocation_of
 from pawl._payload import digest, digest_value, encode
@@ -55,6 +55,10 @@ class ToolCalls:
         """Returns the block in which a tool runs, including its step."""
         return single_run(self._key(input["id"]), input)
 
+    def resumable_run(self, input: Record) -> contextlib.AbstractContextManager[ToolRun]:
+        """Like single_run, but for a sub-agent that continues after an approval."""
+        return resumable_run(self._key(input["id"]), input)
+
     def hold_arguments(self, input: Record, validate: Validate) -> None:
         """Records the arguments of any call in a forward-only function, because a hook may wait for its approval."""
         if is_forward_only():
@@ -63,6 +67,10 @@ class ToolCalls:
     def pin_arguments(self, input: Record, arguments: Record) -> Record:
         """Returns the arguments for a tool that runs as function code, which are those of its first start."""
         return self.arguments.pin(self._key(input["id"]), input, arguments)
+
+    def pin_edited_arguments(self, input: Record, arguments: Record) -> Record:
+        """Returns the arguments for a tool step. In a forward-only function, its retries keep a reviewer's edits."""
+        return self.arguments.pin_edited(self._key(input["id"]), input, arguments) if is_forward_only() else arguments
 
     def require_approval(self, input: Record, validate: Validate) -> None:
         """Records that a call waits for a decision. The matcher stalls any replay that does not reach this record."""

@@ -53,6 +53,12 @@ def note_function_error(error: BaseException, declared: Classes) -> None:
     declared_errors.reset(previous)
 
 
+def is_repeatable(failure: StepFailed, declared: Classes) -> bool:
+    """Reports whether a tool may run again after its step has failed. A later deployment may declare the error."""
+    names = {cls.__name__ for root in declared for cls in _subclasses(root)}
+    return is_decision(failure) or isinstance(failure, declared) or failure.type in names
+
+
 def is_refused_mcp_request(error: BaseException | None) -> bool:
     """Reports whether an MCP server has rejected a request without running its tool."""
     details = getattr(error, "error", error)

@@ -9,7 +9,8 @@ from pawl._agents.records import check_tool_result
 from pawl._agents.runs import charge_delegated
 from pawl._agents.single_run import allow_repeat
 from pawl._agents.steps import AgentSteps, Record, call_step, is_forward_only, usage_record
-from pawl._agents.tool_errors import Classes, declared_errors
+from pawl._agents.sub_agent_keys import refuse_shared_key
+from pawl._agents.tool_errors import Classes, declared_errors, is_repeatable
 from pawl._context import current_tool
 from pawl._errors import Defect, Failure, Snooze, StepFailed, Terminal
 from pawl._payload import message_of
@@ -30,7 +31,7 @@ async def call_tool_step(steps: AgentSteps, input: Record, declared: Classes, ru
         tokens: Counter[str] = Counter()
         if forward_only:
             bill = Bill(steps.tools_are_unlimited, is_model_call=False)
-            with bill.count_failures(), _add_tokens(bill, tokens, steps.tools_raise):
+            with bill.count_failures(), _add_tokens(bill, tokens, steps.tools_raise), refuse_shared_key(name):
                 record = await run(tokens)
             tokens = bill.tokens
         else:
@@ -40,7 +41,8 @@ async def call_tool_step(steps: AgentSteps, input: Record, declared: Classes, ru
     try:
         record = await call_step(steps.tool(name), closure, input)
     except StepFailed as failure:
-        allow_repeat()  # The application has asked for this error, or an operator has supplied it.
+        if is_repeatable(failure, declared):
+            allow_repeat()
         if forward_only and isinstance(failure.data, dict):
             await charge_delegated(steps, failure.data, input["id"])
         raise

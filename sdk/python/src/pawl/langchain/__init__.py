@@ -3,14 +3,16 @@
 The adapter was tested with LangChain 1.7.1. The import fails if the installed version lacks a required feature.
 
 The function must be a forward-only async def function, so use `ainvoke`, `astream` or `astream_events`. Middleware
-runs in every replay. Put its effects into steps, and implement the async variants of its `wrap_` hooks. The calls of a
-middleware's own `model`, as for a summary, become model steps too.
+and the run's callbacks run in every replay. Put their effects into steps, and implement the async variants of the
+`wrap_` hooks. A middleware's calls of its own `model` or of the agent's model become model steps too. The run's
+callbacks get the start and the end of a tool step, but no events from inside it.
 
 The function gets each response and each tool's custom stream updates when that call has finished. A stream without a
 finish reason counts as broken, unless the model has `require_finish_signal=False`.
 
-Call `interrupt` in a middleware or in a tool with `pawl.in_function`, before its first step. LangGraph generates the
-ids of interrupts and of a rejected call's message, so they differ in each replay. Do not pass them to a step.
+Call `interrupt` in a middleware or in a tool with `pawl.in_function`, before its first step. An interrupt has the same
+id in every replay, and resuming an unknown id stalls the function. The id of a rejected call's message differs in each
+replay, so do not pass it to a step.
 
 A store is used in steps, so function code must call its async methods. Middleware gets the errors of a model as
 `StepFailed`, and only with `model_step={"on_error": "raise"}`.

@@ -8,6 +8,7 @@ from typing import Any
 
 from langchain.agents import create_agent as create_plain_agent
 from langchain.agents.middleware import AgentMiddleware, ModelFallbackMiddleware
+from langchain.chat_models import init_chat_model
 from langchain_core.runnables import RunnableConfig, ensure_config
 from langchain_core.runnables.config import merge_configs
 from langgraph.errors import GraphInterrupt
@@ -21,8 +22,9 @@ from pawl._agents.steps import AgentSteps, StepOptions, Unsupported, in_function
 from pawl._calls import replaying
 from pawl._inline import InlineStep
 from pawl._replay.langgraph import avoid_eager_tasks, inside_agent
+from pawl.langchain._interrupts import accept_stable_ids
 from pawl.langchain._memory import ExecutionSaver, check_memory, recorded_store
-from pawl.langchain._model import ModelSteps, record_models_of
+from pawl.langchain._model import ModelSteps, record_models
 from pawl.langchain._run import Run, Settings
 from pawl.langchain._tools import ToolSteps, as_tool, is_function_code
 
@@ -72,8 +74,9 @@ def create_agent(
         raise Unsupported("a second agent without a name", "set name, so that the agents have different steps")
     settings = Settings(AgentSteps(name or "agent", model_step, tool_step), check_mode(publish), record_prompts)
     tools = [as_tool(tool) for tool in tools or ()]
+    model = init_chat_model(model) if isinstance(model, str) else model
     for item in middleware:
-        record_models_of(item)
+        record_models(model, *vars(item).values())  # A middleware may also call request.model itself.
     for tool in (*tools, *(tool for item in middleware for tool in getattr(item, "tools", ()))):
         if not isinstance(tool, dict) and not is_function_code(tool):
             settings.steps.declare_tool(tool.name)
@@ -127,7 +130,7 @@ class _DurableGraph(CompiledStateGraph[Any, Any, Any, Any]):
         # A sub-agent that shares its parent's checkpointer resumes after an interrupt, and does not repeat its calls.
         savers = (isinstance(value, ExecutionSaver) for value in config.get("configurable", {}).values())
         resumes = self.checkpointer in (None, True) and any(savers)
-        source = super().astream(run.with_message_ids(input), config, **options)
+        source = super().astream(run.with_message_ids(accept_stable_ids(input)), config, **options)
         assert inspect.isasyncgen(source)
         try:
             while True:

@@ -68,8 +68,8 @@ class ModelSteps(AgentMiddleware[Any, Any, Any]):
         return response
 
 
-def record_models_of(middleware: object) -> None:
-    for value in vars(middleware).values():
+def record_models(*values: object) -> None:
+    for value in values:
         if isinstance(value, BaseChatModel):
             _make_recorded(value)
 

@@ -1,6 +1,5 @@
 """The state of one run of an agent in a function."""
 
-import functools
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
@@ -19,6 +18,7 @@ from pawl._calls import uuid
 from pawl._in_function import raise_if_canceled
 from pawl._replay.future import enter
 from pawl._replay.records import Call, Promise
+from pawl.langchain._interrupts import assign_stable_ids
 
 
 class Settings(NamedTuple):
@@ -30,7 +30,7 @@ class Settings(NamedTuple):
 class Run(AgentRun):
     def __init__(self, settings: Settings, context: Any, streams: bool) -> None:
         super().__init__(settings.steps, context)
-        self.settings, self.observer = settings, _Observer()
+        self.settings, self.observer, self.id = settings, _Observer(), uuid()
         self.mode = settings.publish if self.parent is None else "off"
         self.streams = streams or self.mode == "live"  # The model's requests are streamed.
         self.pending: dict[str, tuple[Record, Validate]] = {}  # the last response's tool calls that have not finished
@@ -39,15 +39,15 @@ class Run(AgentRun):
     def observe(self, call: Call, promise: Promise, nested: bool) -> None:
         super().observe(call, promise, nested)
         if has_effect(call, promise) and promise.record is not None and not call.name.endswith(".io"):
-            self.observer.effects.setdefault(_task_of(ensure_config().get("metadata")), promise.record.ref)
+            self.observer.effects.setdefault(task_of(ensure_config().get("metadata")), promise.record.ref)
 
     def with_message_ids(self, input: Any) -> Any:
         """Gives the input's messages ids that are the same in every replay. The framework would draw random ones."""
         if not isinstance(input, dict) or not input.get("messages"):
             return input
-        given, prefix = input["messages"], functools.cache(uuid)
+        given = input["messages"]
         messages = convert_to_messages(given if isinstance(given, list) else [given])
-        named = [m if m.id else m.model_copy(update={"id": f"{prefix()}-{i}"}) for i, m in enumerate(messages)]
+        named = [m if m.id else m.model_copy(update={"id": f"{self.id}-{i}"}) for i, m in enumerate(messages)]
         return input | {"messages": named}
 
     def wait_for_decisions(self) -> None:
@@ -77,7 +77,7 @@ def active_run() -> Run | None:
     return run if isinstance(run := current_run(), Run) else None
 
 
-def _task_of(metadata: Any) -> str:
+def task_of(metadata: Any) -> str:
     """Identifies the run of a node. The framework repeats that run from its start after an interrupt."""
     return str((metadata or {}).get("langgraph_checkpoint_ns"))
 
@@ -91,16 +91,21 @@ class _Observer(GraphCallbackHandler):
         self.state: Any = None
         self.interrupts: Sequence[Interrupt] | None = None
         self.effects: dict[str, str] = {}  # the first call of each task
-        self._tasks: dict[Any, str] = {}  # by run id; the first one is the root
+        self._tasks: dict[Any, Record] = {}  # the metadata by run id; the first one is the root
 
     def on_chain_start(self, *_: Any, run_id: Any, metadata: Any = None, **__: Any) -> None:
-        self._tasks[run_id] = _task_of(metadata)
+        self._tasks[run_id] = metadata or {}
 
     def on_chain_end(self, outputs: Any, *, run_id: Any, **_: Any) -> None:
         self.state = outputs if run_id == next(iter(self._tasks)) else self.state
 
     def on_chain_error(self, error: BaseException, *, run_id: Any, **_: Any) -> None:
-        if isinstance(error, GraphInterrupt) and (ref := self.effects.get(self._tasks.get(run_id, ""))):
+        if not isinstance(error, GraphInterrupt):
+            return
+        task = self._tasks.get(run_id, {})
+        if run := active_run():
+            assign_stable_ids(error.args[0], run.id, task.get("langgraph_path"))
+        if ref := self.effects.get(task_of(task)):
             advice = "move that call after the interrupt, or wait with pawl.aio.wait_for"
             enter("an agent").machine.stall(f"LangGraph would repeat the call {ref} after an interrupt; {advice}")
 

@@ -10,7 +10,7 @@ from dataclasses import fields, replace
 from typing import Any
 
 from langchain.agents.middleware import AgentMiddleware, ToolCallRequest
-from langchain_core.callbacks import BaseCallbackHandler
+from langchain_core.callbacks import AsyncCallbackManager, BaseCallbackHandler
 from langchain_core.messages import BaseMessage, ToolMessage, message_to_dict, messages_from_dict
 from langchain_core.tools import BaseTool, ToolException
 from langchain_core.tools import tool as create_tool
@@ -25,6 +25,7 @@ from pawl._agents.exact_types import pack_value, unpack_value
 from pawl._agents.isolation import isolate
 from pawl._agents.objects import is_equal
 from pawl._agents.steps import Record, context_lock, in_function_code, runs_in_function, snapshot_context, tool_scope
+from pawl._agents.sub_agent_keys import withhold_key
 from pawl._agents.tool_calls import tool_calls
 from pawl._agents.tool_errors import (
     error_record,
@@ -39,7 +40,7 @@ from pawl._errors import DefectAfterEffect, Terminal
 from pawl._in_function import declared_errors_of, in_function
 from pawl._replay.langgraph import inside_agent
 from pawl._targets import Target
-from pawl.langchain._run import Run, active_run
+from pawl.langchain._run import Run, active_run, task_of
 
 PACKAGES = ("langchain", "langchain_core", "langgraph", "langsmith")
 _FIELDS = ("artifact", "additional_kwargs", "response_metadata")  # of a ToolMessage, beside its content
@@ -102,7 +103,7 @@ class ToolSteps(AgentMiddleware[Any, Any, Any]):
         if (run := active_run()) is None:
             return await handler(request)
         if proxy := request.tool and request.tool.model_copy():
-            vars(proxy)["ainvoke"] = functools.partial(_invoke, run, request)
+            vars(proxy)["ainvoke"] = functools.partial(_invoke_with_callbacks, run, request)
         with tool_calls().single_run(tool_input(request.tool_call)), tool_scope():
             result = await handler(request.override(tool=proxy) if proxy else request)
         run.pending.pop(request.tool_call["id"] or "", None)
@@ -119,14 +120,34 @@ def _answers(result: Any, call_id: str | None) -> list[ToolMessage]:
     return [item for item in items if isinstance(item, ToolMessage) and item.tool_call_id == call_id]
 
 
-async def _invoke(run: Run, request: ToolCallRequest, call: Record, config: Any) -> Any:
-    """Replaces the tool's ainvoke. The framework has added the injected arguments to the call."""
+async def _invoke_with_callbacks(run: Run, request: Any, call: Record, config: Any) -> Any:
+    """Replaces the tool's ainvoke. It reports a step to the run's callbacks, which are function code."""
     tool, input = request.tool, tool_input(request.tool_call)
-    assert tool is not None
+    if is_function_code(tool) and not records.has_finished_step(input):  # The framework reports this call itself.
+        return await _invoke(run, request, call, config)
+    callbacks = AsyncCallbackManager.configure(
+        config.get("callbacks"), None, False, config.get("tags"), tool.tags, config.get("metadata"), tool.metadata
+    )
+    about, arguments = {"name": tool.name, "description": tool.description}, dict(input["arguments"])
+    started = await callbacks.on_tool_start(about, str(arguments), inputs=arguments, tool_call_id=input["id"])
+    try:
+        output = await _invoke(run, request, call, config)
+    except Exception as error:
+        await started.on_tool_error(error, tool_call_id=input["id"])
+        raise
+    await started.on_tool_end(output, name=tool.name)
+    return output
+
+
+async def _invoke(run: Run, request: Any, call: Record, config: Any) -> Any:
+    """Runs the tool. The framework has added the injected arguments to the call."""
+    tool, input = request.tool, tool_input(request.tool_call)
     current = validated_arguments(tool, input["arguments"], raises=not tool.handle_validation_error)
     tool_calls().start(input["id"], tool.name)
     recorded = tool_calls().arguments
     approved = recorded.restore(input, lambda: current) or (current and recorded.restore_unedited(input, current)) or {}
+    if current and (not is_function_code(tool) or records.has_finished_step(input)):
+        approved = tool_calls().pin_edited_arguments(input, current | approved)
     changed = {name: value for name, value in approved.items() if not is_equal(value, (current or {})[name])}
     if _body(tool) is None and (changed or is_function_code(tool)):
         refuse_changed_arguments(f"call {input['id']}", input, "Pawl can restore them only for a tool from @tool")
@@ -195,7 +216,7 @@ async def _run_in_step(
     members = {"context": context, "stream_writer": updates.append, "store": getattr(runtime.store, "original", None)}
     settings = {k: replace(v, **members) if isinstance(v, Runtime) else v for k, v in config["configurable"].items()}
     public = {k: v for k, v in settings.items() if isinstance(v, Runtime) or not k.startswith(("__", "checkpoint_"))}
-    own_config = {"configurable": public, "metadata": config["metadata"], "callbacks": [_Meter(tokens)]}
+    own_config = {"configurable": public, "metadata": config["metadata"], "callbacks": [_Meter(tokens, config)]}
     before = context_digest(state := copy.deepcopy(runtime.state)), context_digest(public)
     replacements = {id(runtime.state[name]): state[name] for name in state} | {id(runtime.state): state}
     replacements |= {id(runtime.store): members["store"], id(None): None}
@@ -217,12 +238,16 @@ async def _run_in_step(
 
 
 class _Meter(BaseCallbackHandler):
-    """Counts the tokens of the models and sub-agents that run inside a tool step."""
+    """Counts the tokens of the models and sub-agents that run inside a tool step, and withholds its key from them."""
 
     run_inline = True
 
-    def __init__(self, tokens: Counter[str]) -> None:
-        self._tokens = tokens
+    def __init__(self, tokens: Counter[str], config: Any) -> None:
+        self._tokens, self._task = tokens, task_of(config["metadata"])
+
+    def on_tool_start(self, *_: Any, metadata: Any = None, **__: Any) -> None:
+        if task_of(metadata) not in (self._task, task_of(None)):  # The tool belongs to another graph.
+            withhold_key()
 
     def on_llm_end(self, response: Any, **_: Any) -> None:
         for generations in response.generations:

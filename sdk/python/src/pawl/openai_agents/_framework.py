@@ -20,6 +20,7 @@ from pawl._replay.branches import current_branch
 from pawl.openai_agents._invocation import body_of
 from pawl.openai_agents._requirements import DISTRIBUTION, TESTED
 
+_BODY = "_invoke_tool_impl"  # the attribute of an invoker that runs the tool without its error handler
 T = TypeVar("T", FunctionTool, Handoff[Any, Any])
 
 
@@ -41,6 +42,26 @@ def copy_with_agent(item: T, agent: Agent[Any]) -> T:
     for name in _agent_fields(item):
         setattr(result, name, weakref.ref(agent) if isinstance(getattr(item, name), weakref.ref) else agent)
     return result
+
+
+def observe_errors(tool: FunctionTool, errors: list[Exception]) -> FunctionTool:
+    """Returns a copy of a tool that appends each error to a list before its error handler runs.
+
+    Replacing the handler would disable RunConfig.tool_error_formatter, and add the error's text to traces.
+    """
+    observed = copy.copy(tool)  # The framework also copies the invoker.
+    if (body := getattr(observed.on_invoke_tool, _BODY, None)) is None:
+        return tool
+
+    async def observe(*args: Any) -> Any:
+        try:
+            return await body(*args)
+        except Exception as error:
+            errors.append(error)
+            raise
+
+    setattr(observed.on_invoke_tool, _BODY, observe)
+    return observed
 
 
 def sub_agent_arguments(tool: FunctionTool, arguments: str) -> dict[str, Any] | None:
@@ -73,6 +94,7 @@ def check_framework() -> None:
         "a reference from handoff() to its agent": agent_of(agents.handoff(agent)) is agent,
         "a reference from Agent.as_tool() to its agent": agent_of(agent.as_tool(None, None)) is agent,
         "the parameters of Agent.as_tool()": bool(sub_agent_arguments(agent.as_tool(None, None), '{"input":""}')),
+        "the body of Agent.as_tool()": hasattr(agent.as_tool(None, None).on_invoke_tool, _BODY),
         "FunctionTool.__wrapped__": body_of(agents.function_tool(body)) is body,
     }
     if missing := ", ".join(name for name, present in features.items() if not present):

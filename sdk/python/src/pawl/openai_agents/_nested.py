@@ -10,6 +10,8 @@ import agents
 from agents import Agent, RunResult, RunResultStreaming, Usage
 from agents.run import AgentRunner, get_default_agent_runner, set_default_agent_runner
 
+from pawl._agents.sub_agent_keys import without_key
+
 
 class Interceptor(Protocol):
     """Handles a run in place of the framework's runner, which it receives as its first argument."""
@@ -65,7 +67,8 @@ class TokenMeter:
 
     async def run(self, runner: Any, agent: Agent[Any], input: Any, options: dict[str, Any]) -> RunResult:
         try:
-            result: RunResult = await runner.run(agent, input, **options)
+            with without_key():
+                result: RunResult = await runner.run(agent, input, **options)
         except agents.AgentsException as error:
             self._runs += [error.run_data] if error.run_data else []
             raise
@@ -73,7 +76,8 @@ class TokenMeter:
         return result
 
     def stream(self, runner: Any, agent: Agent[Any], input: Any, options: dict[str, Any]) -> RunResultStreaming:
-        result: RunResultStreaming = runner.run_streamed(agent, input, **options)
+        with without_key():
+            result: RunResultStreaming = runner.run_streamed(agent, input, **options)
         self._runs.append(result)
         return result
 

@@ -19,15 +19,15 @@ from pawl._agents.runs import AgentRun
 from pawl._agents.steps import AgentSteps, Record, Unsupported, is_forward_only, tool_scope, warn_or_refuse
 from pawl._agents.tool_calls import tool_calls
 from pawl._calls import invocation_of, replaying
-from pawl._errors import PawlError
-from pawl._in_function import terminal_errors
+from pawl._errors import PawlError, Terminal
+from pawl._in_function import declared_errors_of, terminal_errors
 from pawl._replay.branches import current_branch
 from pawl._replay.event_loop import TaskBranch
 from pawl._replay.failures import defect_classes, terminal_classes
 from pawl._replay.future import enter
 from pawl.openai_agents._copies import AgentCopies, output_guardrails
 from pawl.openai_agents._events import DELTAS
-from pawl.openai_agents._framework import sub_agent_arguments
+from pawl.openai_agents._framework import observe_errors, sub_agent_arguments
 from pawl.openai_agents._hooks import check_hooks
 from pawl.openai_agents._invocation import validated_arguments
 from pawl.openai_agents._io import SessionReads, durable_session
@@ -112,12 +112,20 @@ class Runs:
 
         async def invoke(context: ToolContext[Any], arguments: str) -> Any:
             input = {"id": context.tool_call_id, "name": tool.name, "arguments": parse_object(arguments or "{}")}
-            with tool_scope(), intercept(sub_agent := _SubAgent(self)):
+            with tool_scope(), intercept(sub_agent := _SubAgent(self)), tool_calls().resumable_run(input) as run:
                 tool_calls().start(context.tool_call_id, tool.name)
                 await start_function_tool(self._steps, input)
-                output = await tool.on_invoke_tool(context, _recorded_arguments(tool, input, arguments))
+                errors: list[Exception] = []
+                observed = observe_errors(tool, errors) if is_forward_only() else tool
+                output = await observed.on_invoke_tool(context, _recorded_arguments(tool, input, arguments))
                 if sub_agent.error is not None:
                     raise sub_agent.error
+                if (
+                    errors
+                    and run.has_tool_effects()
+                    and not isinstance(errors[0], (Terminal, *declared_errors_of(tool)))
+                ):
+                    raise errors[0]  # A model that received the error could repeat the effects.
                 return output
 
         vars(invoke)["validate"] = functools.partial(sub_agent_arguments, tool)

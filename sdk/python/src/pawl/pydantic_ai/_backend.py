@@ -146,7 +146,7 @@ class Backend(DurableOperationBackend[Record]):
         if sources and all(map(_is_function_code, sources)) and not has_finished_step(tool_input(call)):
             await start_function_tool(self.steps, tool_input(call))
             return tool_calls().pin_arguments(tool_input(call), arguments)
-        return arguments
+        return tool_calls().pin_edited_arguments(tool_input(call), arguments)
 
     def sources_of(self, call: ToolCallPart) -> list[Tool[Any]]:
         """Returns the declared tools with the name that the model has called."""

@@ -19,6 +19,7 @@ from pydantic_ai.usage import RunUsage
 
 from pawl._agents.runs import current_run
 from pawl._agents.steps import AgentSteps, mcp_metadata, warn_once
+from pawl._agents.sub_agent_keys import without_key
 from pawl._agents.tool_errors import declared_errors, is_mcp_error, is_refused_mcp_request, reaches_framework
 from pawl._context import current_tool
 from pawl._errors import Failure
@@ -39,6 +40,10 @@ class _Meter(AbstractCapability[Any]):
     async def after_model_request(self, ctx: RunContext[Any], *, response: ModelResponse, **_: Any) -> ModelResponse:
         self.usage.incr(response.usage)
         return response
+
+    async def wrap_tool_execute(self, ctx: RunContext[Any], *, args: Any, handler: Any, **_: Any) -> Any:
+        with without_key():
+            return await handler(args)
 
 
 def intercept_sub_agents(durability: Callable[[AgentSteps], AbstractCapability[Any]]) -> None:
