@@ -3,6 +3,7 @@ package fsm_test
 import (
 	"bytes"
 	"encoding/binary"
+	"encoding/hex"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -39,6 +40,23 @@ func TestEveryStoredFieldHasAGoldenExample(t *testing.T) {
 	for field, position := range storedFieldsInSource(t) {
 		if !x.covered[field] {
 			t.Errorf("%s: the field %s with the number %d has no example; add a value that encodes it to storedFormats", position, field.name, field.tag)
+		}
+	}
+}
+
+// TestStoredFieldsAreInAscendingOrder sets all fields of each format at once. A reader refuses any other order, so a node
+// could not load its own snapshot if two such fields were ever set together.
+func TestStoredFieldsAreInAscendingOrder(t *testing.T) {
+	for _, format := range storedFormats() {
+		x := &fieldExamples{format: format, covered: map[storedField]bool{}, cumulative: true}
+		x.visit(format.name, format.value)
+		for _, line := range x.lines {
+			path, encoded, _ := strings.Cut(line, " ")
+			b, _ := hex.DecodeString(encoded)
+			if _, ascending := tagsIn(b); !ascending {
+				t.Errorf("%s: got field numbers out of order, want them to ascend", path)
+				break
+			}
 		}
 	}
 }
@@ -150,6 +168,8 @@ type fieldExamples struct {
 	inside  []reflect.Type // the pointers and slices that lead to the current field; a type may be recursive
 	covered map[storedField]bool
 	lines   []string
+	// cumulative keeps each field set, instead of restoring it.
+	cumulative bool
 }
 
 // visit adds an example for each field in v, and restores v.
@@ -198,12 +218,17 @@ func (x *fieldExamples) descend(path string, v reflect.Value) {
 func (x *fieldExamples) try(path string, v, example reflect.Value, inside func()) {
 	original := reflect.New(v.Type()).Elem()
 	original.Set(v)
-	defer v.Set(original)
+	defer func() {
+		if !x.cumulative || x.encode() == nil {
+			v.Set(original)
+		}
+	}()
 	before := x.encode()
 	v.Set(example)
 	if after := x.encode(); after != nil && !bytes.Equal(before, after) {
 		x.lines = append(x.lines, fmt.Sprintf("%s %x", path, after))
-		for _, tag := range tagsIn(after) {
+		tags, _ := tagsIn(after)
+		for _, tag := range tags {
 			for name := range strings.SplitSeq(path, ".") {
 				x.covered[storedField{name, tag}] = true
 			}
@@ -248,22 +273,26 @@ func exampleOf(t reflect.Type) (reflect.Value, bool) {
 	return v, true
 }
 
-// tagsIn returns the field numbers in an encoding, including those of nested messages.
-func tagsIn(b []byte) (tags []uint64) {
-	for len(b) > 0 {
+// tagsIn returns the field numbers in an encoding, including those of nested messages, and whether they ascend in each
+// message. Bytes that are not a message have no numbers.
+func tagsIn(b []byte) (tags []uint64, ascending bool) {
+	ascending = true
+	for previous := uint64(0); len(b) > 0; {
 		key, keySize := binary.Uvarint(b)
 		n, size := binary.Uvarint(b[max(keySize, 0):])
-		if keySize <= 0 || size <= 0 {
-			return nil
+		if keySize <= 0 || size <= 0 || key>>1 == 0 {
+			return nil, true
 		}
+		ascending, previous = ascending && key>>1 >= previous, key>>1
 		if b, tags = b[keySize+size:], append(tags, key>>1); key&1 == 1 {
 			if n > uint64(len(b)) {
-				return nil
+				return nil, true
 			}
-			b, tags = b[n:], append(tags, tagsIn(b[:n])...)
+			nested, ordered := tagsIn(b[:n])
+			b, tags, ascending = b[n:], append(tags, nested...), ascending && ordered
 		}
 	}
-	return tags
+	return tags, ascending
 }
 
 // storedFieldsInSource returns the position of each call such as store.Num(f, 3, &e.status) or f.Flag(6, &e.ended).

@@ -107,6 +107,7 @@ func (l *Links) fields(f *store.Codec) {
 	store.Optional(f, 170, &l.Replay, (*ReplayJob).fields)
 	store.Num(f, 185, &l.ContinuedBelow)
 	store.Optional(f, 186, &l.ChildMarks, (*ChildMarks).fields)
+	f.Flag(196, &l.KeyWasQuoted)
 	f.Flag(210, &l.ForwardOnlyBelow)
 	f.Flag(211, &l.ForwardOnlyEarlier)
 	command.TaskIDField(f, 212, &l.DetachedBy)

@@ -116,7 +116,7 @@ type keyLinks struct {
 	KeyReleased uint64
 	// KeyPinned means that no refusal may release the key, and Refused that the execution is about to fail with one.
 	KeyPinned, Refused bool
-	KeyWasQuoted       bool // as in command.StartExecution
+	KeyWasQuoted       bool // as in command.StartExecution; Links.fields stores it
 }
 
 func (l *keyLinks) fields(f *store.Codec) {
@@ -124,7 +124,6 @@ func (l *keyLinks) fields(f *store.Codec) {
 	store.Num(f, 151, &l.KeyReleased)
 	f.Flag(152, &l.KeyPinned)
 	f.Flag(153, &l.Refused)
-	f.Flag(196, &l.KeyWasQuoted)
 }
 
 // HasReleasedKey reports whether e has released its idempotency key.
