@@ -81,10 +81,11 @@ type fieldChanges struct {
 	fieldNames // the paths of the fields that may have been renamed
 	// incompatible means that a changed declaration may explain why the data cannot be decoded.
 	incompatible bool
+	forwardOnly  bool // the data is the input of a forward-only function
 }
 
-func (d declaredFields) compare(data any, origins []any) fieldChanges {
-	x := fieldChanges{fieldNames: fieldNames{unknown: make(map[string]bool), missing: make(map[string]bool)}}
+func (d declaredFields) compare(data any, origins []any, forwardOnly bool) fieldChanges {
+	x := fieldChanges{forwardOnly: forwardOnly, fieldNames: fieldNames{unknown: make(map[string]bool), missing: make(map[string]bool)}}
 	x.visit(data, d.tree, origins, "")
 	return x
 }
@@ -120,14 +121,26 @@ func (x *fieldChanges) visitObject(members, fields map[string]any, origins []any
 			x.visit(member, declared, nested, path+name+".")
 			continue
 		}
-		i := slices.IndexFunc(nested, func(origin any) bool { return origin != nil })
 		for _, other := range absent {
-			// The deployment that has removed the field must also have added the other one.
-			if i >= 0 && fieldOf(origins[i], other) == nil && (i == 0 || fieldOf(origins[i-1], other) != nil) {
+			if x.mayBeRenamed(origins, nested, other) {
 				x.unknown[path+name], x.missing[path+other] = true, true
 			}
 		}
 	}
+}
+
+// mayBeRenamed reports whether the field other may have replaced a removed one. removed has that field in each origin, or nil.
+func (x *fieldChanges) mayBeRenamed(origins, removed []any, other string) bool {
+	for i, origin := range origins {
+		switch lacksOther := fieldOf(origin, other) == nil; {
+		case removed[i] == nil:
+		case !x.forwardOnly: // The deployment that has removed the field must also have added the other one.
+			return lacksOther && (i == 0 || fieldOf(origins[i-1], other) != nil)
+		case lacksOther:
+			return true
+		}
+	}
+	return false
 }
 
 // fieldIn returns a pointer to the member with a name, or nil. It ignores case, as encoding/json does.
@@ -181,7 +194,7 @@ func (c *Context) checkInputFields(input string, t reflect.Type, decodeErr error
 		return
 	}
 	var problem string
-	switch changes := declared.compare(parseExact(unwrap(withoutTriggerMetadata(input), t)), c.origins.Input); {
+	switch changes := declared.compare(parseExact(unwrap(withoutTriggerMetadata(input), t)), c.origins.Input, c.forwardOnly()); {
 	case len(changes.unknown) > 0:
 		problem = fmt.Sprintf("this code does not know the field %s, and %s is missing; declare both fields and use the old one if it is set, or roll back", listNames(changes.unknown), listNames(changes.missing))
 	case decodeErr != nil && changes.incompatible:

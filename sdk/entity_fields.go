@@ -47,7 +47,7 @@ func (c *Context) checkRenamedFields() {
 		c.reportFieldLoss(names.String())
 	} else if len(names.missing) > 0 && len(c.origins.State) > 0 && format.fields.text != "" {
 		// A field with omitempty may be absent because it is empty. Only the earlier declarations can prove a rename.
-		if changes := format.fields.compare(parseExact(e.stored), c.origins.State); len(changes.unknown) > 0 {
+		if changes := format.fields.compare(parseExact(e.stored), c.origins.State, false); len(changes.unknown) > 0 {
 			c.reportFieldLoss(changes.String())
 		}
 	}

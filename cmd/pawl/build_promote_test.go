@@ -186,6 +186,8 @@ func TestCompensationMovesToABuildThatHasRetiredItsFunction(t *testing.T) {
 	d.want(0, "build promote shop/2")
 	const move = "execution upgrade $executionId --build shop/2"
 	d.want(cli.ExitRefused, move, `does not declare "gift"`)
+	d.want(0, "execution cancel $executionId")
+	d.want(cli.ExitRefused, move, "pawl execution cancel $executionId --force")
 	d.want(0, "execution cancel $executionId --force")
 	d.until("execution why $executionId", "shop/1:refund")
 	d.want(0, move)

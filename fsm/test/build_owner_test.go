@@ -234,9 +234,9 @@ func TestEntityTypeOfTwoOwnersIsReportedOrRefused(t *testing.T) {
 	}
 }
 
-func TestWorkerWithoutABuildAddsNoMethodToAForwardOnlyEntity(t *testing.T) {
+func TestCodeWithoutAPromotionCannotShareAForwardOnlyEntity(t *testing.T) {
 	method := func(name string) *command.RegisterFunction {
-		return &command.RegisterFunction{Name: name, Entity: "E", Version: 1, Protocol: 2, Tool: &command.ToolDeclaration{}}
+		return &command.RegisterFunction{Name: name, Entity: "E", Version: 1, Protocol: 2, Tool: &command.ToolDeclaration{}, StateFields: `"cents"`}
 	}
 	for _, forwardOnly := range []bool{false, true} {
 		w := newBuildRig(t)
@@ -247,10 +247,17 @@ func TestWorkerWithoutABuildAddsNoMethodToAForwardOnlyEntity(t *testing.T) {
 		w.release(c)
 		w.must(method("E.deposit"))
 		w.must(method("E.omitted"))
-		if forwardOnly {
-			wantRejected(t, w.do(method("E.earn")), command.Conflict, `belongs to application "bank"`)
-		} else {
-			w.must(method("E.earn")) // Released programs may share an entity.
+		w.must(buildWith("bank/2", "E.deposit.v1", "audit.v1"))
+		w.must(&command.StartExecution{Name: "audit", Build: "bank/2"})
+		w.must(buildWith("loyalty/1", "E.deposit.v1", "reward.v1"))
+		otherState := method("E.deposit")
+		otherState.StateFields = `"points"`
+		for _, foreign := range []command.Body{method("E.earn"), otherState, &command.StartExecution{Name: "reward", Build: "loyalty/1"}} {
+			if forwardOnly {
+				wantRejected(t, w.do(foreign), command.Conflict, `belongs to application "bank"`)
+			} else {
+				w.must(foreign) // Released programs may share an entity.
+			}
 		}
 	}
 }

@@ -64,6 +64,22 @@ func TestInputOfAScheduleMayBeOlderThanManyDeployments(t *testing.T) {
 	wantOrigins(w.leaseFrom("shop/4:f.v1"), `"4","3","2","1","0"`)
 }
 
+func TestForwardOnlyInputThatIsOlderThanTheHistoryIsStillChecked(t *testing.T) {
+	w := newBuildRig(t)
+	for i := range 40 {
+		c := registerDurable("f")
+		c.InputFields = fmt.Sprintf(`"%d"`, i)
+		if w.must(c); i == 0 {
+			w.start("f", `{}`)
+		}
+	}
+	wantOrigins(w.leaseFrom("f.v1"), `"*"`)
+	w.start("f", `{"_startedByScheduler":"monthly"}`)
+	if got := w.leaseFrom("f.v1").lease.FieldOrigins; !strings.Contains(got, `"8","*"]`) {
+		t.Errorf("got the origins %s, want the whole history and an unknown one", got)
+	}
+}
+
 func TestBuildFromBeforeFieldDeclarationsCanRegisterAgain(t *testing.T) {
 	w := newBuildRig(t)
 	w.release(buildWithFields("shop/1", ""))

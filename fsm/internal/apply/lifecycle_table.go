@@ -3,6 +3,7 @@ package apply
 import (
 	"github.com/pawlhq/pawl/fsm/internal/archive"
 	"github.com/pawlhq/pawl/fsm/internal/build"
+	"github.com/pawlhq/pawl/fsm/internal/deploy"
 	"github.com/pawlhq/pawl/fsm/internal/dispatch"
 	"github.com/pawlhq/pawl/fsm/internal/flow"
 	"github.com/pawlhq/pawl/fsm/internal/function"
@@ -33,6 +34,7 @@ var LifecycleTable = [state.OpCount][]state.LifecycleRule{
 		{FeatFunctions, update(flow.InitExecution)},
 		{FeatDefaults, update(flow.FillDefaults)},
 		{core, update(repair.ReplaceInput)},
+		{FeatBuilds, check(deploy.RefuseForeignSmokeTest)},
 		{FeatBuilds, check(build.PinNewExecution)},
 		{FeatFunctions, update(build.RecordInputOrigins)},
 		{FeatFunctions, update(function.SelectRules)},

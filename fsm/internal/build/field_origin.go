@@ -17,7 +17,7 @@ import (
 // compares them with its own, and stalls if a field was renamed. See docs/internals/renamed-fields.md.
 
 const (
-	// maxInputHistory limits the declarations of one version of a function. An input that is older than all of them is not checked.
+	// maxInputHistory limits the declarations of one version of a function.
 	maxInputHistory = 32
 	// maxStateHistory is lower, because every lease of a method has the whole history.
 	maxStateHistory = 8
@@ -158,6 +158,9 @@ func inputOrigins(s *state.State, e *state.Execution) (origins []string) {
 		if fields := findFields(s, d, hash); fields != "" {
 			origins = append(origins, fields)
 		}
+	}
+	if e.ForwardOnly() && (len(origins) < len(hashes) || len(hashes) == maxInputHistory) { // The history may have lost an origin.
+		origins = append(origins, unknownFields)
 	}
 	return origins
 }

@@ -31,6 +31,8 @@ func (x *codeCheck) ownCode(c *state.Change) *command.Rejection {
 		return nil
 	case !RunsIn(s, x.e, x.target), !p.Function && declaresStep(s, x.target, p.Name), p.Function && DeclaredVersion(s, x.target, p.Name, p.Version) != 0:
 		return nil
+	case highest == 0 && x.e.ForwardOnly() && x.e.Canceling():
+		return x.lacks(command.Quote(p.Name), "; to run only its compensations there, first run `pawl execution cancel ", x.e.ID.String(), " --force`")
 	case highest == 0:
 		return x.lacks(command.Quote(p.Name))
 	case c.Op == state.OpUpgrade:

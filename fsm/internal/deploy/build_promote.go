@@ -30,7 +30,7 @@ func PromoteBuild(s *state.State, c *command.PromoteBuild) (command.Result, *com
 	case c.Percent == 0 && c.Build != before.Canary:
 		return command.Result{Repeated: true}, nil
 	case c.Percent > 0:
-		if rej := command.FirstRejection(addDefinitions(s, c.Build, build.CodeOf(s, c.Build).Functions), refuseSharedEntity(s, c, before), claimNames(s, c, before)); rej != nil {
+		if rej := command.FirstRejection(addDefinitions(s, c.Build, build.CodeOf(s, c.Build).Functions), refuseSharedEntity(s, c.Build, before), claimNames(s, c, before)); rej != nil {
 			return command.Result{}, rej
 		}
 		recordPrivateSteps(s, c.Build)

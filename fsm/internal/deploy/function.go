@@ -12,7 +12,7 @@ import (
 // RegisterFunction registers one version of a function, with its requests and tools, for a sender without a build. If a
 // build manages the function, it only adds the missing definitions.
 func RegisterFunction(s *state.State, c *command.RegisterFunction) (command.Result, *command.Rejection) {
-	if rej := refuseForeignMethod(s, c); rej != nil {
+	if rej := refuseForeignEntity(s, c); rej != nil {
 		return command.Result{}, rej
 	}
 	res, rej := defineFunction(c, s)

@@ -127,42 +127,16 @@ func applicationOfMethod(s *state.State, n state.CodeName) (_ Declarer, forwardO
 
 // refuseSharedEntity rejects a promotion after which two owners would newly share the state of a forward-only entity.
 // Released programs may share a classic entity deliberately, so that is only reported.
-func refuseSharedEntity(s *state.State, c *command.PromoteBuild, before state.Application) *command.Rejection {
+func refuseSharedEntity(s *state.State, name string, before state.Application) *command.Rejection {
 	if !s.Since(command.RecordedOwners) {
 		return nil
 	}
 	s.Spend(s.Programs.Len() / state.TasksReadPerUnit)
 	current := entityTypesOf(build.CodeOf(s, before.Current))
-	for _, x := range sharedEntityTypes(s, build.CurrentPrograms(s), c.Build) {
+	for _, x := range sharedEntityTypes(s, build.CurrentPrograms(s), name) {
 		if x.ForwardOnly && !slices.Contains(current, x.Name) {
-			return command.Reject(command.Conflict, "entity type ", command.Quote(x.Name), " belongs to ", x.Owner.String(), ", and ", x.Other.String(),
-				" would change the same states; rename the type, or declare all its methods in one build and run `pawl build promote BUILD --take`")
+			return rejectSharedEntity(x.Name, x.Owner, x.Other)
 		}
-	}
-	return nil
-}
-
-// refuseForeignMethod rejects a worker without a build that adds a method to an application's forward-only entity. A
-// program that already has the method may restart, because the application's first build may have omitted it.
-func refuseForeignMethod(s *state.State, c *command.RegisterFunction) *command.Rejection {
-	n := state.CodeName{Name: c.Name}
-	if c.Entity == "" || !s.Since(command.RecordedOwners) || !isFromWorker(c) || s.OwnerOf(n) != "" {
-		return nil
-	}
-	x, _ := s.EntityTypes.Get(c.Entity)
-	for _, method := range x.Methods {
-		owner, forwardOnly := applicationOfMethod(s, state.CodeName{Name: command.Join(c.Entity, ".", method)})
-		if owner.Application == "" || !forwardOnly && !c.ForwardOnly {
-			continue
-		}
-		s.Spend(s.Programs.Len() / state.TasksReadPerUnit)
-		for _, p := range s.Programs.All() {
-			if build.ProgramHas(&p.Program, n) {
-				return nil
-			}
-		}
-		return command.Reject(command.Conflict, "cannot register method ", command.Quote(c.Name), ": entity type ", command.Quote(c.Entity), " belongs to ", owner.String(),
-			", and this worker would change the same states; rename the type, use another namespace, or set PAWL_BUILD=", owner.Application, "/ID if this is that application")
 	}
 	return nil
 }

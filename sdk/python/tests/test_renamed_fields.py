@@ -40,6 +40,7 @@ def old(month: int, cents: int = 900, note: str = "") -> None: ...
 def renamed(month: int, price: int = 900, note: str = "") -> None: ...
 def removed(month: int, note: str = "") -> None: ...
 def added(month: int, cents: int = 900, note: str = "", plan: str = "") -> None: ...
+def both(month: int, cents: int = 900, price: int = 900, note: str = "") -> None: ...
 def required(month: int, plan: str, cents: int = 900) -> None: ...
 def retyped(month: int, cents: list[int]) -> None: ...
 def variadic(month: int, price: int = 900, **others: Any) -> None: ...
@@ -61,6 +62,8 @@ LINES = {"lines": [{"cents": 1}]}
         ([old], removed, INPUT, ""),
         ([old], added, INPUT, ""),
         ([removed, old], renamed, INPUT, ""),
+        ([renamed, both, old], renamed, INPUT, ""),
+        ([both], renamed, INPUT, ""),
         ([old], variadic, INPUT, ""),
         ([old], required, INPUT, "field plan"),
         ([old], retyped, INPUT, "field cents"),
@@ -77,7 +80,8 @@ def test_comparison(origins: list[Any], code: Callable[..., None], data: dict[st
     found = input_problem(*arguments, forward_only=False)
     assert problem in found if problem else not found
     strictest = input_problem(*arguments, forward_only=True)
-    assert RENAMED in strictest if code is variadic else strictest == found
+    in_stages = origins in ([removed, old], [renamed, both, old])
+    assert RENAMED in strictest if code is variadic or in_stages else strictest == found
 
 
 def promote(client: pawl.Client, build: str, percent: int = 100) -> str:

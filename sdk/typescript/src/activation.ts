@@ -247,7 +247,7 @@ export class Activation extends Machine {
 
   /** Stalls a strict function whose input was written for other fields. Any other function warns once. */
   private stallsForOldInput(text: string, error?: string): boolean {
-    const problem = inputProblem(text, this.target.input, this.fieldOrigins, error)
+    const problem = inputProblem(text, this.target.input, this.fieldOrigins, error, this.forwardOnly)
     if (!problem) return false
     if (this.exactInput) {
       this.inputMismatch = true

@@ -56,15 +56,22 @@ export function stateFieldsOf({ schema, defaults }: { schema?: Schema | undefine
 const declared = new WeakMap<object, string>()
 
 /** Explains why an input was written for other fields. error is the message of a failed validation, if any. */
-export function inputProblem(text: string, format: Format, origins = '', error = ''): string | undefined {
+export function inputProblem(
+  text: string,
+  format: Format,
+  origins = '',
+  error = '',
+  forwardOnly = false,
+): string | undefined {
   const { schema } = format
   if (!schema || !origins) return undefined
   if (!declared.has(schema)) declared.set(schema, inputFieldsOf(schema))
-  const changes = compare(declared.get(schema), origins, 'input', () => {
+  const read = () => {
     const data = decode(text, { ...format, schema: undefined })
     if (isObject(data)) for (const name of metadataNames) delete data[name]
     return data
-  })
+  }
+  const changes = compare(declared.get(schema), origins, 'input', read, forwardOnly)
   const prefix = 'the input was written for other code'
   const advice = 'declare both fields and use the old one if it is set, or roll back'
   if (changes?.unknown.size) return `${prefix}: ${changes.names()}; ${advice}`
@@ -135,10 +142,16 @@ function schemaLevel(schema: unknown): Level {
 }
 
 /** Returns undefined if no origin differs from the declaration. */
-function compare(declaration = '', origins: string, kind: 'input' | 'state', data: () => unknown): Changes | undefined {
+function compare(
+  declaration = '',
+  origins: string,
+  kind: 'input' | 'state',
+  data: () => unknown,
+  forwardOnly = false,
+): Changes | undefined {
   const earlier = (JSON.parse(origins) as Record<typeof kind, Declaration[]>)[kind]
   if (!declaration || earlier.every((origin) => JSON.stringify(origin) === declaration)) return undefined
-  const changes = new Changes()
+  const changes = new Changes(forwardOnly)
   changes.visit(data(), JSON.parse(declaration) as Declaration, earlier, '')
   return changes
 }
@@ -150,6 +163,8 @@ class Changes {
   readonly missing = new Set<string>()
   /** A changed declaration may explain why the data is invalid. */
   incompatible = false
+
+  constructor(private readonly forwardOnly: boolean) {}
 
   names(): string {
     const list = (names: Set<string>) => [...names].sort().slice(0, maxNames).join(', ')
@@ -184,9 +199,12 @@ class Changes {
       if (index < 0 || any in declaration) continue
       this.incompatible ||= index === 0 && nested[0] !== any
       for (const other of absent.map((key) => key.slice(1))) {
-        // The deployment that has removed the field must also have added the other one.
-        const added = index === 0 || fieldOf(origins[index - 1], other) !== undefined
-        if (!added || fieldOf(origins[index], other) !== undefined) continue
+        const lacksOther = (i: number) => fieldOf(origins[i], other) === undefined
+        // In a classic function, the deployment that has removed the field must also have added the other one.
+        const renamed = this.forwardOnly
+          ? nested.some((field, i) => field !== undefined && lacksOther(i))
+          : lacksOther(index) && (index === 0 || !lacksOther(index - 1))
+        if (!renamed) continue
         this.unknown.add(path + name)
         this.missing.add(path + other)
       }

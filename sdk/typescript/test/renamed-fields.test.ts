@@ -55,6 +55,17 @@ test('only a rename or an incompatible change is a problem', () => {
   )
 })
 
+test('a forward-only function also detects a rename in several deployments', () => {
+  const optional = z.number().optional()
+  const [old, schema] = [z.object({ cents: optional }), z.object({ price: optional })]
+  for (const between of [z.object({}), z.object({ amount: optional }), old.extend({ price: optional })]) {
+    const origins = `{"input":[${[schema, between, old].map(inputFieldsOf).join()}],"state":[]}`
+    assert.match(inputProblem('{"cents":100}', { schema }, origins, '', true) ?? '', renamed)
+    assert.equal(inputProblem('{"cents":100}', { schema }, origins), undefined)
+    assert.equal(inputProblem('{"source":"web"}', { schema }, origins, '', true), undefined)
+  }
+})
+
 async function release(t: TestContext, build: string, declaration: pawl.Declaration) {
   const logger = recorder()
   await work(t, { address, build, serve: [declaration], logger }).ready

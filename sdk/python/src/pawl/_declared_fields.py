@@ -120,6 +120,7 @@ class _Changes:
     def __init__(self, data: Any, shape: Shape, origins: Sequence[Any], forward_only: bool = False) -> None:
         # A released program may read the old field from **kwargs. A forward-only function must declare that field.
         self._exempt = (_ANY,) if forward_only else (_ANY, _EXTRA)
+        self._forward_only = forward_only
         self.unknown: set[str] = set()  # the paths of the fields that may have been renamed
         self.missing: set[str] = set()
         self.incompatible = False  # A changed declaration may explain why the data cannot be decoded.
@@ -153,10 +154,14 @@ class _Changes:
             if index is None or declared.get(_ANY) in self._exempt:
                 continue
             self.incompatible |= index == 0 and nested[0] != _ANY
+            writers = [origin for origin, field in zip(origins, nested, strict=True) if field is not None]
             for other in (key[1:] for key in absent):
-                # The deployment that has removed the field must also have added the other one.
-                added = index == 0 or _field_of(origins[index - 1], other) is not None
-                if added and _field_of(origins[index], other) is None:
+                if self._forward_only:
+                    renamed = any(_field_of(origin, other) is None for origin in writers)
+                else:  # The deployment that has removed the field must also have added the other one.
+                    added = index == 0 or _field_of(origins[index - 1], other) is not None
+                    renamed = added and _field_of(origins[index], other) is None
+                if renamed:
                     self.unknown.add(path + name)
                     self.missing.add(path + other)
 
