@@ -92,6 +92,7 @@ workers; Pawl drives every execution to completion.`,
 	cli.AttachHints(g, root)
 	work.AttachLookups(g, root)
 	cli.AttachPayloadKeys(root)
+	cli.AttachNamespaceNotes(g, root)
 	cli.IgnoreNamespaceIn(root, "demo", "sandbox", "bench", "chaos run", "chaos doctor")
 	attachAliases(root)
 	attachCompletion(g, root)

@@ -240,3 +240,19 @@ func TestDevCreatesTheSelectedNamespaceAndSandboxIgnoresIt(t *testing.T) {
 		t.Errorf("sandbox: got %+v, want success in the default namespace", r)
 	}
 }
+
+func TestCommandsThatSeemGlobalNameTheirNamespace(t *testing.T) {
+	d := newDesk(t)
+	wantNote := func(line string, want bool) {
+		t.Helper()
+		if got := d.want(0, line).errs; strings.Contains(got, "covers only the namespace default") != want {
+			t.Errorf("%s: got %q, want a note = %t", line, got, want)
+		}
+	}
+	wantNote("retention set --age 1y", false)
+	d.want(0, "namespace create billing")
+	for _, line := range []string{"retention set --age 1y", "queue resume '*'", "execution export " + t.TempDir()} {
+		wantNote(line, true)
+		wantNote(line+" --namespace default", false)
+	}
+}
