@@ -273,7 +273,7 @@ func (e *Execution[Out]) until(ctx context.Context, refs []string, stallCheck ti
 			return resp, nil
 		}
 		if err != nil && (ctx.Err() != nil || !errors.Is(err, ErrUnavailable)) {
-			return nil, withStall(ctx, err, latest)
+			return nil, e.client.withStall(ctx, err, latest)
 		}
 		latest = cmp.Or(resp.GetExecution(), latest)
 		if time.Since(began) > poll/2 {
@@ -282,7 +282,7 @@ func (e *Execution[Out]) until(ctx context.Context, refs []string, stallCheck ti
 		}
 		// A node that is about to stop answers at once.
 		if err := sleep(ctx, pause.next(0)); err != nil {
-			return nil, withStall(ctx, err, latest)
+			return nil, e.client.withStall(ctx, err, latest)
 		}
 	}
 }

@@ -22,19 +22,20 @@ type StalledError struct {
 	// Reason is the stall reason that the wait saw last.
 	Reason string
 
-	cause error
+	advice string
+	cause  error
 }
 
 // Error returns the error of the wait, the reason, and the command that explains the stall.
 func (e *StalledError) Error() string {
-	return fmt.Sprintf("%v; the execution is stalled: %s; run `pawl execution why %s`", e.cause, e.Reason, e.Execution)
+	return fmt.Sprintf("%v; the execution is stalled: %s; %s", e.cause, e.Reason, e.advice)
 }
 
 // Unwrap returns the error of the wait.
 func (e *StalledError) Unwrap() error { return e.cause }
 
 // withStall adds the stall of latest, which may be nil, to the error of a wait whose context has ended.
-func withStall(ctx context.Context, err error, latest *apiv1.Execution) error {
+func (c *Client) withStall(ctx context.Context, err error, latest *apiv1.Execution) error {
 	reason := latest.GetBlockingStall()
 	if latest.GetStalled() { // An older server does not set BlockingStall.
 		reason = cmp.Or(latest.StallReason, "a call is parked")
@@ -42,7 +43,7 @@ func withStall(ctx context.Context, err error, latest *apiv1.Execution) error {
 	if err == nil || reason == "" || ctx.Err() == nil && !errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}
-	return &StalledError{Execution: latest.Id, Reason: reason, cause: err}
+	return &StalledError{Execution: latest.Id, Reason: reason, advice: c.withNamespaceFlag("run `pawl execution why " + latest.Id + "`"), cause: err}
 }
 
 // stallCheckTime returns when a wait that starts now must check for a stall. It is zero if ctx has no deadline.

@@ -32,7 +32,7 @@ func (e *Execution[Out]) WaitForState(ctx context.Context, name string, into any
 	}
 	if !w.done() {
 		err = w.run(ctx)
-		err = withStall(ctx, err, cmp.Or(checked.GetExecution(), w.latest))
+		err = e.client.withStall(ctx, err, cmp.Or(checked.GetExecution(), w.latest))
 	}
 	switch {
 	case err != nil:

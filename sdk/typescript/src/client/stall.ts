@@ -1,3 +1,4 @@
+import { withNamespaceFlag } from '../rpc/namespace.js'
 import type { Client } from './client.js'
 
 /** Limits the request for a stall reason, because the caller's timeout has already passed. */
@@ -15,6 +16,7 @@ export async function withStall(client: Client, executionId: string, error: unkn
   const execution = response?.execution
   const stallReason = execution?.stalled ? execution.stallReason || 'a call is parked' : execution?.blockingStall
   if (!stallReason) return error
-  const stall = `the execution is stalled: ${stallReason}; run \`pawl execution why ${executionId}\``
+  const advice = withNamespaceFlag(`run \`pawl execution why ${executionId}\``, client.connection.settings.namespace)
+  const stall = `the execution is stalled: ${stallReason}; ${advice}`
   return Object.assign(new DOMException(`${error.message}; ${stall}`, error.name), { executionId, stallReason })
 }

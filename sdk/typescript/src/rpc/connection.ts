@@ -239,10 +239,12 @@ export class Connection {
 
   /** Logs an outage that has lasted for some time. */
   noteOutage(since: number, error: PawlError): void {
+    if (error.code === 'canceled') return // The client has closed the stream itself.
     const now = performance.now()
     if (now - since < firstWarningMillis || now - this.warnedAt < warningMillis) return
     this.warnedAt = now
-    this.warn(`the cluster is unavailable; retrying: ${error.message}`)
+    const problem = error.code === 'conflict' ? 'the cluster refuses the request' : 'the cluster is unavailable'
+    this.warn(`${problem}; retrying: ${error.message}`)
   }
 
   /** Closes all connections. Open and later calls fail. */

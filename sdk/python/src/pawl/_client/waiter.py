@@ -9,6 +9,7 @@ from pawl._client.link import Link
 from pawl._client.records import object_of
 from pawl._duration import Duration, to_seconds
 from pawl._errors import ClusterError
+from pawl._transport.namespace import with_namespace_flag
 from pawl._transport.nodes import Backoff
 from pawl.api.v1 import execution_pb2 as pb
 
@@ -90,7 +91,8 @@ class Waiter:
     def _timeout(self, problem: str, latest: pb.Execution) -> TimeoutError:
         """Returns the error of a wait that has timed out. latest is the last state that the wait has seen."""
         reason = (latest.stall_reason or "a call is parked") if latest.stalled else latest.blocking_stall
-        stall = reason and f"; the execution is stalled: {reason}; run `pawl execution why {self._id}`"
+        advice = with_namespace_flag(f"run `pawl execution why {self._id}`", self._link.settings.namespace)
+        stall = reason and f"; the execution is stalled: {reason}; {advice}"
         error = TimeoutError(f"execution {self._id} {problem} after the timeout{stall}")
         vars(error)["stall_reason"] = reason
         return error
