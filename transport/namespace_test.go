@@ -286,6 +286,9 @@ func TestSuggestedCommandsNameTheirNamespaceIfThereAreSeveral(t *testing.T) {
 	for name, x := range map[string]caller{"red": c.create("red"), "default": root} {
 		x.rpc("BuildService/Register", build).want(200, "`pawl --namespace "+name+" build promote shop/v1`")
 		x.try("BuildService/Promote", `{"name":"shop/v2"}`).want(404, "`pawl --namespace "+name+" build list`").without("`pawl build list`")
+		for _, route := range []string{"POST /call/pay", "POST /api/workflow/pay"} {
+			x.send(route, "{}").want(409, "`pawl --namespace "+name+" build promote shop/v1`")
+		}
 	}
 }
 

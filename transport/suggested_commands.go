@@ -3,25 +3,17 @@ package transport
 import (
 	"errors"
 	"maps"
-	"regexp"
-	"strings"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/transport/internal/wire"
 )
 
 // Warnings, explanations and errors suggest CLI commands. The reader's shell may select another namespace, which may
 // have objects with the same names. On a cluster with several namespaces, each suggestion therefore names its own.
-
-// commandWithName matches the start of a command that selects its object by name. An execution's id needs no namespace,
-// because a command in another one does not find it.
-const commandWithName = `pawl (?:account|build|definition|entity|execution (?:list|start)|grant|handler|integration|listener|policy|queue|` +
-	`schedule|secret|task|token|worker)\b`
-
-var quotedCommand = regexp.MustCompile("`" + commandWithName + "[^`]*`" + `|"` + commandWithName + `[^"]*"`)
 
 // adviceFields are the fields of responses that the server writes for people. No payload has one of these names.
 var adviceFields = []protoreflect.Name{"warning", "warnings", "notes", "reasons", "plan"}
@@ -29,18 +21,7 @@ var adviceFields = []protoreflect.Name{"warning", "warnings", "notes", "reasons"
 // adviceTextFields are the fields that hold the text of a structured warning or reason.
 var adviceTextFields = append([]protoreflect.Name{"message", "text"}, adviceFields...)
 
-// suggestIn adds the flag for a namespace to the commands that a text suggests. The flag comes first, because a command
-// may end with a flag whose value the reader must add.
-func suggestIn(namespace, text string) string {
-	return quotedCommand.ReplaceAllStringFunc(text, func(quoted string) string {
-		if strings.Contains(quoted, " --namespace ") {
-			return quoted
-		}
-		return strings.Replace(quoted, "pawl", "pawl --namespace "+namespace, 1)
-	})
-}
-
-// suggestInResponse applies suggestIn to the advice of a response.
+// suggestInResponse applies wire.SuggestIn to the advice of a response.
 func suggestInResponse(namespace string, response any) {
 	if m, ok := response.(proto.Message); ok {
 		suggestInFields(namespace, m.ProtoReflect(), adviceFields)
@@ -59,11 +40,11 @@ func suggestInFields(namespace string, m protoreflect.Message, names []protorefl
 		case isText && f.IsList():
 			texts := m.NewField(f).List()
 			for i := range value.List().Len() {
-				texts.Append(protoreflect.ValueOfString(suggestIn(namespace, value.List().Get(i).String())))
+				texts.Append(protoreflect.ValueOfString(wire.SuggestIn(namespace, value.List().Get(i).String())))
 			}
 			m.Set(f, protoreflect.ValueOfList(texts))
 		case isText:
-			m.Set(f, protoreflect.ValueOfString(suggestIn(namespace, value.String())))
+			m.Set(f, protoreflect.ValueOfString(wire.SuggestIn(namespace, value.String())))
 		case f.Message() != nil && f.IsList():
 			for i := range value.List().Len() {
 				suggestInFields(namespace, value.List().Get(i).Message(), adviceTextFields)
@@ -74,13 +55,13 @@ func suggestInFields(namespace string, m protoreflect.Message, names []protorefl
 	}
 }
 
-// suggestInError applies suggestIn to the message and the details of an error.
+// suggestInError applies wire.SuggestIn to the message and the details of an error.
 func suggestInError(namespace string, err error) error {
 	old, ok := errors.AsType[*connect.Error](err)
-	if !ok || !quotedCommand.MatchString(old.Message()) {
+	if !ok || wire.SuggestIn(namespace, old.Message()) == old.Message() {
 		return err
 	}
-	changed := connect.NewError(old.Code(), errors.New(suggestIn(namespace, old.Message())))
+	changed := connect.NewError(old.Code(), errors.New(wire.SuggestIn(namespace, old.Message())))
 	maps.Copy(changed.Meta(), old.Meta())
 	for _, detail := range old.Details() {
 		value, _ := detail.Value() // A detail that cannot be decoded stays as it is.

@@ -138,6 +138,13 @@ func (g *Gate) Propose(ctx context.Context, c *fsm.Command) (fsm.Outcome, error)
 		defer cancel()
 		_, _ = g.views.AtLeast(applied, out.Position) // The change is committed even if the wait fails.
 	}
+	if r := out.Result.Rejection; r != nil { // Interceptors do not see /call, /mcp and the REST routes.
+		if namespace := g.NamespaceToSuggest(ctx); namespace != "" {
+			scoped := *r // The state machine's rejection is shared.
+			scoped.Message, scoped.Conductor = wire.SuggestIn(namespace, r.Message), wire.SuggestIn(namespace, r.Conductor)
+			out.Result.Rejection = &scoped
+		}
+	}
 	return out, err
 }
 
