@@ -187,6 +187,7 @@ func TestCompensationMovesToABuildThatHasRetiredItsFunction(t *testing.T) {
 	const move = "execution upgrade $executionId --build shop/2"
 	d.want(cli.ExitRefused, move, `does not declare "gift"`)
 	d.want(0, "execution cancel $executionId")
+	d.until("execution why $executionId", "--force")
 	d.want(cli.ExitRefused, move, "pawl execution cancel $executionId --force")
 	d.want(0, "execution cancel $executionId --force")
 	d.until("execution why $executionId", "shop/1:refund")

@@ -74,6 +74,7 @@ func TestForwardOnlyInputThatIsOlderThanTheHistoryIsStillChecked(t *testing.T) {
 		}
 	}
 	wantOrigins(w.leaseFrom("f.v1"), `"*"`)
+	wantOrigins(w.run("f.v1"), `"39","38","37","36","35","34","33","32"`) // A client may be outdated too.
 	w.start("f", `{"_startedByScheduler":"monthly"}`)
 	if got := w.leaseFrom("f.v1").lease.FieldOrigins; !strings.Contains(got, `"8","*"]`) {
 		t.Errorf("got the origins %s, want the whole history and an unknown one", got)

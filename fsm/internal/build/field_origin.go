@@ -21,6 +21,8 @@ const (
 	maxInputHistory = 32
 	// maxStateHistory is lower, because every lease of a method has the whole history.
 	maxStateHistory = 8
+	// maxClientOrigins limits the declarations for the input of a client, because it is the most common kind of lease.
+	maxClientOrigins = 8
 	// maxOriginVersions limits the versions of a function in which an origin is looked up.
 	maxOriginVersions = 16
 	// unknownFields is the declaration of a build whose workers have not registered their fields.
@@ -92,6 +94,8 @@ func RecordInputOrigins(s *state.State, c *state.Change) {
 	} else if byCode || len(d.InputFields) > 1 && bytes.Contains(e.Input.Bytes(), []byte(`"_startedByScheduler"`)) {
 		// A worker without a build, another application or a schedule may be older than any number of deployments.
 		origins = d.InputFields
+	} else if len(d.InputFields) > 1 && DeclaresForwardOnly(s, e) { // The client may be outdated, or newer than a rollback.
+		origins = d.InputFields[:min(len(d.InputFields), maxClientOrigins)]
 	} else if x := declaration(s, a.Canary, d); x != nil && x.InputFields != "" && x.InputFields != origins[0] {
 		origins = []string{origins[0], x.InputFields}
 	}

@@ -251,5 +251,8 @@ func NotPromotedReason(s *state.State, p *def.Plan, version int32, app string) s
 	if newest == "" {
 		return command.Join(text, "; deploy a build that declares it and run `pawl build promote`")
 	}
+	if b, _ := s.Builds.Get(newest); b.Promoted != 0 && !IsPromoted(s, newest) && s.Since(command.RecordedOwners) {
+		return command.Join(text, "; deploy a build that declares it again, or return the whole application to an earlier build with `pawl build promote ", newest, "`")
+	}
 	return command.Join(text, "; run `pawl build promote ", newest, "`")
 }

@@ -200,3 +200,11 @@ func (x *Explainer) parkedCall(e *state.Execution, t *state.Task) {
 	x.add(Reason{Kind: WhyStalled, Count: int(t.Retry), Names: []string{t.Ref},
 		Text: command.Join("The function is stalled at ", command.Quote(t.Ref), ", which is parked. ", advice, " Last error: ", t.Reason)})
 }
+
+// forcedCancelAdvice returns advice for a canceled function whose code waits for a worker, or "".
+func (x *Explainer) forcedCancelAdvice(e *state.Execution) string {
+	if fn, ok := x.S.FunctionTask(e); !ok || !e.ForwardOnly() || e.Stopping() || fn.Place != state.PlaceReady {
+		return ""
+	}
+	return command.Join(" If its code was removed, run only the compensations with `pawl execution cancel ", e.ID.String(), " --force`.")
+}
