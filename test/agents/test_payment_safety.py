@@ -17,8 +17,14 @@ from harness import (
     pydantic_model,
     stall_of,
 )
-from langchain.agents.middleware import HumanInTheLoopMiddleware, LLMToolSelectorMiddleware, ToolRetryMiddleware
+from langchain.agents.middleware import (
+    HumanInTheLoopMiddleware,
+    LLMToolSelectorMiddleware,
+    ToolRetryMiddleware,
+    wrap_tool_call,
+)
 from langchain_core.callbacks import AsyncCallbackHandler
+from langchain_core.messages import ToolMessage
 from langgraph.types import Command, interrupt
 from pydantic_ai import DeferredToolRequests, DeferredToolResults, ToolApproved
 from three_agents import DEFAULT_CODE, FRAMEWORKS, Amount, code, forward_desk
@@ -85,6 +91,34 @@ retrying = create_agent(
     name="retrying_chain",
     middleware=[ToolRetryMiddleware(jitter=False)],
     tool_step={"on_error": "raise", "retries": 0},
+)
+
+
+def decline() -> str:
+    """Is refused by the provider."""
+    raise pawl.Terminal("declined")
+
+
+@pawl.in_function
+async def delegate() -> str:
+    """Runs a durable sub-agent."""
+    await teller.ainvoke(PROMPT)
+    return "delegated"
+
+
+@wrap_tool_call
+async def handle_errors(request, handler):
+    try:
+        return await handler(request)
+    except scenario["caught"] as error:
+        if scenario["retries"]:
+            return await handler(request)
+        return ToolMessage(str(error), tool_call_id=request.tool_call["id"])
+
+
+teller = create_agent(langchain_model(), [pay, decline, ask], name="teller")
+supervisor = create_agent(
+    langchain_model(), [delegate], name="safe_supervisor", middleware=[handle_errors], checkpointer=ExecutionSaver()
 )
 selecting = create_agent(langchain_model(), [pay, read], name="selecting", middleware=[LLMToolSelectorMiddleware()])
 typed = pydantic_ai.Agent(
@@ -225,3 +259,27 @@ def test_a_tool_selector_calls_the_model_of_its_agent_in_a_step(sandbox):
     model.play('{"tools": ["read"]}', "done")
     start(sandbox, lambda: selecting.ainvoke(PROMPT)).result()
     assert [len(request.get("tools", ())) for request in model.requests] == [0, 1]
+
+
+async def supervise():
+    result = await supervisor.ainvoke(PROMPT, THREAD)
+    while "__interrupt__" in result:
+        result = await supervisor.ainvoke(Command(resume="yes"), THREAD)
+
+
+@pytest.mark.parametrize(("retries", "reason"), [(True, "now runs again"), (False, "the model would get an error")])
+@pytest.mark.parametrize(
+    ("caught", "tools"), [(Exception, ["decline"]), (Exception, ["ask"]), (pawl.Terminal, ["ask", "decline"])]
+)
+def test_a_middleware_cannot_repeat_the_payment_of_a_sub_agent(sandbox, retries, reason, caught, tools):
+    scenario.update(caught=caught, retries=retries)
+    later = [call(name, question="ok?") if name == "ask" else call(name) for name in tools]
+    model.play(call("delegate"), call("pay"), *later, "done")
+    assert reason in stall_of(start(sandbox, supervise))
+    assert len(effects) == 1
+
+
+def test_a_sub_agent_continues_after_several_interrupts(sandbox):
+    scenario.update(caught=pawl.Terminal, retries=False)
+    model.play(call("delegate"), call("pay"), call("ask", question="a"), call("pay"), call("ask", question="b"), "done")
+    assert (start(sandbox, supervise).result(), len(effects)) == (None, 2)

@@ -13,7 +13,7 @@ from pawl._agents.context import context_digest
 from pawl._agents.outputs import ChangedOutput, output_record, restore_output
 from pawl._agents.records import prompt_hash
 from pawl._agents.run_history import RunHistory, RunOrder
-from pawl._agents.single_run import enclosing_runs
+from pawl._agents.single_run import note_effect, note_sub_agent_error
 from pawl._agents.steps import (
     AgentSteps,
     Record,
@@ -107,6 +107,7 @@ class AgentRun:
         if canceled or branch is None or branch.machine.stopping:
             self.ended = True
             return
+        note_sub_agent_error(error)
         outcome: Record = {"error": type(error).__name__}
         if failure := next((item for item in errors if isinstance(item, CallError)), None):
             outcome |= {"failedCall": failure.ref, "entry": entry_of(failure)}
@@ -219,8 +220,8 @@ class _Runs:
     def observe(self, branch: Branch, call: Call, promise: Promise) -> None:
         if call.kind == VALUE or call.ref_tag == _USAGE_TAG or (call.closure is not None and call.name.endswith(".io")):
             return
-        for tool_run in enclosing_runs.get() if has_effect(call, promise) else ():
-            tool_run.effects.append(promise)
+        if has_effect(call, promise):
+            note_effect(promise)
         innermost = run = None if call.kind in INSTANT else current_run()
         while run is not None:
             if not run.ended:

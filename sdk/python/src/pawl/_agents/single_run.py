@@ -24,11 +24,17 @@ class ToolRun:
     Attributes:
         effects: The steps and children that it has called. It is emptied if the tool declares that it may be repeated.
         has_result: Whether the framework has received the tool's own result.
+        checkpointed: The effects of sub-agents that continue from a checkpoint after an interrupt.
+        paused: Whether an interrupt has paused the agent, and resuming it repeats none of the effects.
+        sub_agent_error: The error with which its last failed sub-agent has ended.
     """
 
     input: Record
     effects: list[Promise] = field(default_factory=list)
     has_result: bool = True
+    checkpointed: set[Promise] = field(default_factory=set)
+    paused: bool = False
+    sub_agent_error: BaseException | None = None
 
     def has_tool_effects(self) -> bool:
         """Reports whether the run has made any call other than a model call."""
@@ -41,6 +47,15 @@ class ToolRun:
 
 # The runs that the calling code belongs to, and that would repeat its calls. The innermost one is last.
 enclosing_runs: contextvars.ContextVar[tuple[ToolRun, ...]] = contextvars.ContextVar("pawl.tool_runs", default=())
+# The number of those runs that enclose a sub-agent with checkpoints.
+checkpointed_depth = contextvars.ContextVar("pawl.checkpointed_depth", default=0)
+
+
+def note_effect(promise: Promise) -> None:
+    for depth, run in enumerate(enclosing_runs.get()):
+        run.effects.append(promise)
+        if depth < checkpointed_depth.get():
+            run.checkpointed.add(promise)
 
 
 @contextlib.contextmanager
@@ -52,6 +67,9 @@ def single_run(key: str, input: Record) -> Iterator[ToolRun]:
         return
     runs = _runs().setdefault(key, [])
     for earlier in (item for item in runs if item.effects and input_digest(item.input) == input_digest(input)):
+        if earlier.paused:
+            run.effects, run.checkpointed, earlier.effects = earlier.effects, earlier.checkpointed, []
+            continue
         _stall(
             f"{earlier.describe()}, and now runs again; do not retry or interrupt a tool after its first step, "
             "because Pawl retries each step with its key"
@@ -79,6 +97,22 @@ def resumable_run(key: str, input: Record) -> Iterator[ToolRun]:
         enclosing_runs.set(outer)
 
 
+def pause_runs(key: str) -> None:
+    """Notes that an interrupt has paused the agent during the call with this key."""
+    for run in _runs().get(key, ()):
+        run.paused = run.checkpointed.issuperset(run.effects)
+
+
+def note_sub_agent_error(error: BaseException) -> None:
+    for run in enclosing_runs.get()[-1:]:
+        run.sub_agent_error = error
+
+
+def is_sub_agent_error(error: BaseException) -> bool:
+    """Reports whether the running tool has had effects, and only passes on the error of its sub-agent."""
+    return any(run.sub_agent_error is error and run.has_tool_effects() for run in enclosing_runs.get()[-1:])
+
+
 def allow_repeat() -> None:
     """Notes that the running tool has ended with a signal or a declared error, after which it may run again.
 
@@ -97,7 +131,8 @@ def lose_result() -> None:
 
 def check_results(keys: Iterable[str]) -> None:
     """Stalls before a model call that would receive something else than the result of a tool with effects."""
-    for run in (run for key in keys for run in _runs().get(key, ()) if run.effects and not run.has_result):
+    runs = (run for key in keys for run in _runs().get(key, ()))
+    for run in (run for run in runs if run.effects and not run.has_result and not run.paused):
         _stall(
             f"{run.describe()}, but the model would get an error or a timeout, and could repeat it; remove the "
             "timeout or the handler around the tool, set its timeout with tool_step, or declare the error with "

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from typing import NoReturn
 
 from pawl._agents.approved_arguments import ApprovedArguments, Validate
-from pawl._agents.single_run import ToolRun, check_results, resumable_run, single_run
+from pawl._agents.single_run import ToolRun, check_results, pause_runs, resumable_run, single_run
 from pawl._agents.steps import Record, is_forward_only
 from pawl._calls import _recorded, invocation_of
 from pawl._payload import digest, digest_value, encode
@@ -54,6 +54,10 @@ class ToolCalls:
     def single_run(self, input: Record) -> contextlib.AbstractContextManager[ToolRun]:
         """Returns the block in which a tool runs, including its step."""
         return single_run(self._key(input["id"]), input)
+
+    def pause(self, input: Record) -> None:
+        """Notes that an interrupt has paused the agent before this call has finished."""
+        pause_runs(self._key(input["id"]))
 
     def resumable_run(self, input: Record) -> contextlib.AbstractContextManager[ToolRun]:
         """Like single_run, but for a sub-agent that continues after an approval."""

@@ -15,7 +15,7 @@ from pawl._agents.object_details import qualified_name
 from pawl._agents.objects import is_data
 from pawl._agents.provider_errors import Rejected
 from pawl._agents.shared_data import attributes
-from pawl._agents.single_run import allow_repeat, lose_result
+from pawl._agents.single_run import allow_repeat, is_sub_agent_error, lose_result
 from pawl._agents.steps import Record, in_function_code, is_forward_only
 from pawl._context import NEEDS_IN_FUNCTION
 from pawl._errors import Defect, PawlError, StepFailed, Terminal
@@ -49,7 +49,9 @@ def reaches_framework(error: BaseException) -> bool:
 def note_function_error(error: BaseException, declared: Classes) -> None:
     """Notes whether a tool in function code may run again after it has raised an error."""
     previous = declared_errors.set(declared)
-    (allow_repeat if reaches_framework(error) else lose_result)()
+    # A sub-agent's Terminal says nothing about the payments that preceded it.
+    is_own = isinstance(error, declared) or not is_sub_agent_error(error)
+    (allow_repeat if is_own and reaches_framework(error) else lose_result)()
     declared_errors.reset(previous)
 
 

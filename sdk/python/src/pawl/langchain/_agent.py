@@ -17,7 +17,7 @@ from langsmith import tracing_context
 
 from pawl._agents import steps as shared
 from pawl._agents.publication import Mode, check_mode, refuse_undeclared_stream
-from pawl._agents.single_run import enclosing_runs
+from pawl._agents.single_run import checkpointed_depth, enclosing_runs
 from pawl._agents.steps import AgentSteps, StepOptions, Unsupported, in_function_code
 from pawl._calls import replaying
 from pawl._inline import InlineStep
@@ -153,12 +153,12 @@ class _DurableGraph(CompiledStateGraph[Any, Any, Any, Any]):
 
 @contextlib.contextmanager
 def _inside(run: Run, resumes: bool) -> Iterator[None]:
-    previous, runs = inside_agent.get(), enclosing_runs.get()
+    previous, depth = inside_agent.get(), checkpointed_depth.get()
     inside_agent.set(True)
-    enclosing_runs.set(() if resumes else runs)
+    checkpointed_depth.set(len(enclosing_runs.get()) if resumes else depth)
     try:
         with run.active(), tracing_context(enabled=False) if replaying() else contextlib.nullcontext():
             yield
     finally:
         inside_agent.set(previous)
-        enclosing_runs.set(runs)
+        checkpointed_depth.set(depth)

@@ -34,6 +34,7 @@ class Run(AgentRun):
         self.mode = settings.publish if self.parent is None else "off"
         self.streams = streams or self.mode == "live"  # The model's requests are streamed.
         self.pending: dict[str, tuple[Record, Validate]] = {}  # the last response's tool calls that have not finished
+        self.interrupted: list[Record] = []  # the tool calls that have raised an interrupt
         self.structured_response: Any = None  # before any middleware has changed it
 
     def observe(self, call: Call, promise: Promise, nested: bool) -> None:
@@ -53,6 +54,8 @@ class Run(AgentRun):
     def wait_for_decisions(self) -> None:
         for input, validate in self.pending.values():
             tool_calls().require_approval(input, validate)
+        for input in self.interrupted:
+            tool_calls().pause(input)
         for value in (item.value for item in self.observer.interrupts or () if isinstance(item.value, dict)):
             # The decisions of HumanInTheLoopMiddleware apply by position, so a changed rule could move them.
             if actions := [(action.get("name"), action.get("args")) for action in value.get("action_requests", ())]:

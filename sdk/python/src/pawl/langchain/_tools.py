@@ -14,6 +14,7 @@ from langchain_core.callbacks import AsyncCallbackManager, BaseCallbackHandler
 from langchain_core.messages import BaseMessage, ToolMessage, message_to_dict, messages_from_dict
 from langchain_core.tools import BaseTool, ToolException
 from langchain_core.tools import tool as create_tool
+from langgraph.errors import GraphInterrupt
 from langgraph.runtime import Runtime
 from langgraph.types import Command
 from pydantic import BaseModel, ValidationError, create_model
@@ -200,6 +201,8 @@ async def _run_in_function(run: Run, tool: Any, input: Record, changed: Record, 
     try:
         return await _with_arguments(tool, start).ainvoke(call, config)
     except Exception as error:
+        if isinstance(error, GraphInterrupt):
+            run.interrupted.append(input)
         note_function_error(error, _declared_errors(tool))
         raise
 
