@@ -1,5 +1,6 @@
 """Edits, callbacks, interrupt ids and sub-agents must not change, repeat or drop a forward-only function's payment."""
 
+import asyncio
 from typing import Any
 
 import agents
@@ -74,13 +75,30 @@ async def consult(framework: str) -> str:
     return pay()
 
 
+@pawl.in_function
+async def linger() -> str:
+    """Waits indefinitely."""
+    return await pawl.aio.wait_for("never")
+
+
+@pawl.in_function
+async def hurry(framework: str) -> str:
+    """Hides the timeout of a durable sub-agent."""
+    run = teller.ainvoke(PROMPT) if framework == "langchain" else typed_teller.run("Pay")
+    try:
+        await asyncio.wait_for(run, 3600)
+    except TimeoutError:
+        return "try again"
+    return "done"
+
+
 async def broken_extractor(result):
     raise agents.ModelRefusalError("no receipt")
 
 
 chain = create_agent(
     langchain_model(),
-    [pay, wire, ask, consult],
+    [pay, wire, ask, consult, hurry],
     name="safe_chain",
     middleware=[HumanInTheLoopMiddleware({"wire": True})],
     checkpointer=ExecutionSaver(),
@@ -116,7 +134,10 @@ async def handle_errors(request, handler):
         return ToolMessage(str(error), tool_call_id=request.tool_call["id"])
 
 
-teller = create_agent(langchain_model(), [pay, decline, ask], name="teller")
+teller = create_agent(langchain_model(), [pay, decline, ask, linger], name="teller")
+typed_teller = pydantic_ai.Agent(
+    pydantic_model(), name="typed_teller", tools=[pay, linger], capabilities=[PawlDurability()]
+)
 supervisor = create_agent(
     langchain_model(), [delegate], name="safe_supervisor", middleware=[handle_errors], checkpointer=ExecutionSaver()
 )
@@ -124,12 +145,15 @@ selecting = create_agent(langchain_model(), [pay, read], name="selecting", middl
 typed = pydantic_ai.Agent(
     pydantic_model(),
     name="safe_pydantic",
-    tools=[consult, pydantic_ai.Tool(wire, requires_approval=True)],
+    tools=[consult, hurry, pydantic_ai.Tool(wire, requires_approval=True)],
     output_type=[str, DeferredToolRequests],
     capabilities=[PawlDurability()],
 )
-cashier = agents.Agent("cashier", model=openai_model(), tools=[*map(agents.function_tool, (pay, read))])
+cashier = agents.Agent("cashier", model=openai_model(), tools=[*map(agents.function_tool, (pay, read, linger))])
+hurried = cashier.as_tool("hurry", "Pays.")
+hurried.timeout_seconds = 3600
 tools = [
+    hurried,
     agents.function_tool(consult),
     cashier.as_tool("limited", "Pays.", max_turns=1),
     cashier.as_tool("extracting", "Pays.", custom_output_extractor=broken_extractor),
@@ -243,10 +267,11 @@ def test_on_error_does_not_let_a_middleware_retry_a_timeout(sandbox):
     assert effects == [5]
 
 
-@pytest.mark.parametrize(("tool", "error"), [("limited", "MaxTurnsExceeded"), ("extracting", "ModelRefusalError")])
-def test_an_error_after_the_effect_of_as_tool_ends_the_run(sandbox, tool, error):
+@pytest.mark.parametrize("tool", ["limited", "extracting"])
+def test_an_error_after_the_effect_of_as_tool_stalls(sandbox, tool):
     model.play(call(tool, input="Pay"), call("pay"), "done")
-    assert (failure_of(start(sandbox, RUNS["openai"])).type, len(effects)) == (error, 1)
+    assert "the model would get an error" in stall_of(start(sandbox, RUNS["openai"]))
+    assert len(effects) == 1
 
 
 @pytest.mark.parametrize(("tool", "reply"), [("declaring", call("pay")), ("extracting", "no payment")])
@@ -283,3 +308,12 @@ def test_a_sub_agent_continues_after_several_interrupts(sandbox):
     scenario.update(caught=pawl.Terminal, retries=False)
     model.play(call("delegate"), call("pay"), call("ask", question="a"), call("pay"), call("ask", question="b"), "done")
     assert (start(sandbox, supervise).result(), len(effects)) == (None, 2)
+
+
+@pytest.mark.parametrize("framework", FRAMEWORKS)
+def test_the_model_does_not_get_the_timeout_of_a_sub_agent_that_has_paid(sandbox, framework):
+    arguments = {"input": "Pay"} if framework == "openai" else {"framework": framework}
+    model.play(call("hurry", **arguments), call("pay"), call("linger"), "done")
+    reason = stall_of(start(sandbox, RUNS[framework]))
+    assert ".tool.pay, but the model would get an error or a timeout" in reason
+    assert (len(effects), len(model.requests)) == (1, 3)

@@ -102,12 +102,12 @@ class AgentRun:
 
     def fail(self, error: BaseException) -> None:
         """Ends the run with an error. A cancellation is not recorded, because the agent has not decided it."""
+        note_sub_agent_error(error)
         branch, errors = current_branch.get(), [error, *causes_of(error)]
         canceled = not isinstance(error, Exception) or any(isinstance(item, Canceled) for item in errors)
         if canceled or branch is None or branch.machine.stopping:
             self.ended = True
             return
-        note_sub_agent_error(error)
         outcome: Record = {"error": type(error).__name__}
         if failure := next((item for item in errors if isinstance(item, CallError)), None):
             outcome |= {"failedCall": failure.ref, "entry": entry_of(failure)}

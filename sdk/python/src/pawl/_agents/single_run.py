@@ -4,6 +4,7 @@ Hooks and middleware can run a tool again, or replace its outcome after a timeou
 steps with new idempotency keys, and so would a model that has received an error instead of the result.
 """
 
+import asyncio
 import contextlib
 import contextvars
 from collections.abc import Iterable, Iterator
@@ -38,10 +39,16 @@ class ToolRun:
 
     def has_tool_effects(self) -> bool:
         """Reports whether the run has made any call other than a model call."""
-        return any(not (item.record and item.record.name.endswith(".model")) for item in self.effects)
+        return not all(map(_is_model_call, self.effects))
+
+    def hides_effects(self) -> bool:
+        """Reports whether the model would not learn the outcome of its effects, and could therefore repeat them."""
+        timed_out = isinstance(self.sub_agent_error, asyncio.CancelledError) and self.has_tool_effects()
+        return bool(self.effects) and not self.paused and (timed_out or not self.has_result)
 
     def describe(self) -> str:
-        ref = self.effects[0].record.ref if self.effects[0].record else ""
+        first = min(self.effects, key=_is_model_call)
+        ref = first.record.ref if first.record else ""
         return f"the call {self.input['id']} of the tool {self.input['name']} has made the call {ref}"
 
 
@@ -72,7 +79,8 @@ def single_run(key: str, input: Record) -> Iterator[ToolRun]:
             continue
         _stall(
             f"{earlier.describe()}, and now runs again; do not retry or interrupt a tool after its first step, "
-            "because Pawl retries each step with its key"
+            "because Pawl retries each step with its key; if the removed retry had a delay, also set the function's "
+            'option dropped=["sleep"]'
         )
     runs.append(run)
     enclosing_runs.set((*outer, run))
@@ -88,11 +96,13 @@ def single_run(key: str, input: Record) -> Iterator[ToolRun]:
 @contextlib.contextmanager
 def resumable_run(key: str, input: Record) -> Iterator[ToolRun]:
     """Collects the effects of a sub-agent across its interruptions. In a classic function, it collects nothing."""
-    runs, outer = invocation_of("an agent")[1].adapters.setdefault(resumable_run, {}), enclosing_runs.get()
-    run = runs.setdefault(key, ToolRun(input))
+    run, outer = _runs().setdefault(key, [ToolRun(input)])[0], enclosing_runs.get()
     enclosing_runs.set((*outer, run) if is_forward_only() else outer)
     try:
         yield run
+    except asyncio.CancelledError as error:
+        run.sub_agent_error = error
+        raise
     finally:
         enclosing_runs.set(outer)
 
@@ -131,13 +141,16 @@ def lose_result() -> None:
 
 def check_results(keys: Iterable[str]) -> None:
     """Stalls before a model call that would receive something else than the result of a tool with effects."""
-    runs = (run for key in keys for run in _runs().get(key, ()))
-    for run in (run for run in runs if run.effects and not run.has_result and not run.paused):
+    for run in (run for key in keys for run in _runs().get(key, ()) if run.hides_effects()):
         _stall(
             f"{run.describe()}, but the model would get an error or a timeout, and could repeat it; remove the "
-            "timeout or the handler around the tool, set its timeout with tool_step, or declare the error with "
-            "pawl.raises if a repeat is safe"
+            "timeout or the handler around the tool or its sub-agent, set its timeout with tool_step, or let the "
+            "error leave the tool and declare it with pawl.raises if a repeat is safe"
         )
+
+
+def _is_model_call(effect: Promise) -> bool:
+    return effect.record is not None and effect.record.name.endswith(".model")
 
 
 def _runs() -> dict[str, list[ToolRun]]:

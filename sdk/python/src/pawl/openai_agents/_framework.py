@@ -7,6 +7,7 @@ the search works with the installed version.
 import contextvars
 import copy
 import dataclasses
+import inspect
 import json
 import weakref
 from typing import Any, TypeVar
@@ -20,7 +21,6 @@ from pawl._replay.branches import current_branch
 from pawl.openai_agents._invocation import body_of
 from pawl.openai_agents._requirements import DISTRIBUTION, TESTED
 
-_BODY = "_invoke_tool_impl"  # the attribute of an invoker that runs the tool without its error handler
 T = TypeVar("T", FunctionTool, Handoff[Any, Any])
 
 
@@ -50,8 +50,9 @@ def observe_errors(tool: FunctionTool, errors: list[Exception]) -> FunctionTool:
     Replacing the handler would disable RunConfig.tool_error_formatter, and add the error's text to traces.
     """
     observed = copy.copy(tool)  # The framework also copies the invoker.
-    if (body := getattr(observed.on_invoke_tool, _BODY, None)) is None:
+    if not (attribute := _body_attribute(observed)):
         return tool
+    body = getattr(observed.on_invoke_tool, attribute)
 
     async def observe(*args: Any) -> Any:
         try:
@@ -60,8 +61,14 @@ def observe_errors(tool: FunctionTool, errors: list[Exception]) -> FunctionTool:
             errors.append(error)
             raise
 
-    setattr(observed.on_invoke_tool, _BODY, observe)
+    setattr(observed.on_invoke_tool, attribute, observe)
     return observed
+
+
+def _body_attribute(tool: FunctionTool) -> str:
+    """Returns the attribute of a tool's invoker that runs it without its error handler, or an empty string."""
+    names = [name for name, value in vars(tool.on_invoke_tool).items() if inspect.iscoroutinefunction(value)]
+    return names[0] if len(names) == 1 else ""
 
 
 def sub_agent_arguments(tool: FunctionTool, arguments: str) -> dict[str, Any] | None:
@@ -94,7 +101,7 @@ def check_framework() -> None:
         "a reference from handoff() to its agent": agent_of(agents.handoff(agent)) is agent,
         "a reference from Agent.as_tool() to its agent": agent_of(agent.as_tool(None, None)) is agent,
         "the parameters of Agent.as_tool()": bool(sub_agent_arguments(agent.as_tool(None, None), '{"input":""}')),
-        "the body of Agent.as_tool()": hasattr(agent.as_tool(None, None).on_invoke_tool, _BODY),
+        "the body of Agent.as_tool()": bool(_body_attribute(agent.as_tool(None, None))),
         "FunctionTool.__wrapped__": body_of(agents.function_tool(body)) is body,
     }
     if missing := ", ".join(name for name, present in features.items() if not present):

@@ -16,10 +16,11 @@ from pawl._agents.approved_arguments import refuse_changed_arguments
 from pawl._agents.publication import Mode, refuse_undeclared_stream
 from pawl._agents.records import parse_object, start_function_tool
 from pawl._agents.runs import AgentRun
+from pawl._agents.single_run import note_sub_agent_error
 from pawl._agents.steps import AgentSteps, Record, Unsupported, is_forward_only, tool_scope, warn_or_refuse
 from pawl._agents.tool_calls import tool_calls
 from pawl._calls import invocation_of, replaying
-from pawl._errors import PawlError, Terminal
+from pawl._errors import PawlError
 from pawl._in_function import declared_errors_of, terminal_errors
 from pawl._replay.branches import current_branch
 from pawl._replay.event_loop import TaskBranch
@@ -120,12 +121,8 @@ class Runs:
                 output = await observed.on_invoke_tool(context, _recorded_arguments(tool, input, arguments))
                 if sub_agent.error is not None:
                     raise sub_agent.error
-                if (
-                    errors
-                    and run.has_tool_effects()
-                    and not isinstance(errors[0], (Terminal, *declared_errors_of(tool)))
-                ):
-                    raise errors[0]  # A model that received the error could repeat the effects.
+                if errors and run.has_tool_effects() and not isinstance(errors[0], declared_errors_of(tool)):
+                    run.has_result = False  # A model that received the error could repeat the effects.
                 return output
 
         vars(invoke)["validate"] = functools.partial(sub_agent_arguments, tool)
@@ -292,6 +289,9 @@ def _record_failure(run: AgentRun) -> Iterator[None]:
     try:
         with _unwrap_pawl_errors():
             yield
+    except asyncio.CancelledError as error:
+        note_sub_agent_error(error)
+        raise
     except Exception as error:
         run.fail(error)
         raise
