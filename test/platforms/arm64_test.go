@@ -4,7 +4,6 @@ package platforms
 import (
 	"context"
 	"flag"
-	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -16,8 +15,7 @@ import (
 
 var arm64Binary = flag.String("arm64", "", "the absolute path of the linux/arm64 binary")
 
-// The test runs the workload of "pawl demo", with emulated nodes and an emulated worker. The demo itself cannot
-// start its child processes unless the emulator is registered with the kernel.
+// The test runs the workload of "pawl demo", with emulated nodes and an emulated worker. It must run under emulate.sh.
 func TestFailoverOnARM64(t *testing.T) {
 	if *arm64Binary == "" {
 		t.Skip("run by make arm64-test")
@@ -28,7 +26,7 @@ func TestFailoverOnARM64(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	servers.Program = emulated(t, *arm64Binary)
+	servers.Program = *arm64Binary
 	for _, node := range servers.Nodes {
 		node.Program = servers.Program
 	}
@@ -55,14 +53,4 @@ func TestFailoverOnARM64(t *testing.T) {
 	if verdict.Started != executions || verdict.LeaderKills != kills {
 		t.Errorf("started %d workflows and killed %d leaders, want %d and %d", verdict.Started, verdict.LeaderKills, executions, kills)
 	}
-}
-
-// emulated returns the path of a script that runs binary in QEMU. The script replaces itself, so signals reach QEMU.
-func emulated(t *testing.T, binary string) string {
-	t.Setenv("ARM64_BINARY", binary)
-	script := filepath.Join(t.TempDir(), "pawl")
-	if err := os.WriteFile(script, []byte("#!/bin/sh\nexec qemu-aarch64 \"$ARM64_BINARY\" \"$@\"\n"), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	return script
 }

@@ -22,8 +22,8 @@ next-go-test-packages:
 
 ARM64 = $(CURDIR)/bin/arm64
 
-arm64-test: arm64-test-packages arm64-test-build ## a failover on three nodes with the linux/arm64 release binary; needs qemu-user, or Debian and root
-	$(GO) test $(TEST_FLAGS) -v -count=1 -timeout 10m ./test/platforms -args -arm64 '$(ARM64)/pawl'
+arm64-test: arm64-test-packages arm64-test-build ## a failover on three nodes with the linux/arm64 release binary; needs Linux 6.7, and qemu-user or Debian and root
+	$(GO) test $(TEST_FLAGS) -v -count=1 -timeout 10m -exec '$(CURDIR)/test/platforms/emulate.sh' ./test/platforms -args -arm64 '$(ARM64)/pawl'
 
 # cmd/dist compiles the binary, so it has the flags of a release.
 arm64-test-build:
