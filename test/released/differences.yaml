@@ -22,7 +22,7 @@
     error handlers and compensations.
   option: The function option rules="0.3".
   failures:
-    - {programs: [0.3.0 sdk/e2e], test: TestLargeAndBadPayloads, output: context deadline exceeded; the execution is stalled}
+    - {programs: [0.3.0 sdk/e2e], test: TestLargeAndBadPayloads, output: "context deadline exceeded;"}
     - programs: &conformance
         - 0.3.0 jepsen/conformance/programs/go
         - 0.3.0 jepsen/conformance/programs/python
