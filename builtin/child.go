@@ -67,7 +67,9 @@ func ServeChild(in io.Reader, out io.Writer) int {
 	for r := range requests {
 		overrun := time.AfterFunc(r.Limit+grace, func() { os.Exit(exitOverrun) })
 		o := answer(&r)
-		overrun.Stop()
+		if !overrun.Stop() { // The process is about to exit. After an answer, the parent would blame the next job.
+			return exitOverrun
+		}
 		if err := writeFrame(out, o); err != nil {
 			return 1
 		}
