@@ -47,6 +47,7 @@ func worked(t *testing.T, ctx context.Context) string {
 	ask(t, ctx, "POST", "http://"+r.node.Addr()+"/pawl.api.v1.DefinitionService/Apply", `{"source":"{\"policy\":\"p\",\"taskTypes\":[\"t\"],\"concurrency\":5}"}`)
 	ask(t, ctx, "POST", "http://"+r.node.Addr()+"/pawl.api.v1.BuildService/Register", `{"name":"shop/a","steps":[{"name":"pay"}]}`)
 	ask(t, ctx, "POST", "http://"+r.node.Addr()+"/pawl.api.v1.BuildService/Promote", `{"name":"shop/a","force":true}`)
+	ask(t, ctx, "POST", "http://"+r.node.Addr()+"/pawl.api.v1.NamespaceService/Update", `{"name":"default","maxOpen":100}`)
 	for name, step := range map[string]string{
 		"once":  `{"name":"i","taskReferenceName":"i","type":"JSON_JQ_TRANSFORM","inputParameters":{"queryExpression":"1+1"}}`,
 		"waits": `{"name":"t","taskReferenceName":"t","type":"SIMPLE"}`,
