@@ -70,6 +70,9 @@ func TestNoFieldOfAReportPutsASecretIntoTheLog(t *testing.T) {
 		f.calls++
 		r.Call, r.TaskId, r.Lease = f.calls, task, lease
 		set(r.ProtoReflect())
+		if path == "advance.calls.location" { // Only a forward-only function may send it.
+			r.GetAdvance().Rules, r.GetAdvance().Strict = apiv1.FunctionRules_FUNCTION_RULES_V0_6, true
+		}
 		before := f.logged(secretMarker)
 		f.send(&apiv1.WorkRequest{Reports: []*apiv1.Report{r}})
 		f.await(func() bool { return f.result[r.Call] != nil })

@@ -112,6 +112,9 @@ func MaskFields(f *fsm.MaskedFields, secrets *fsm.TaskSecrets) {
 	if f.Reason != nil {
 		*f.Reason = redact.Shorten(strict.Text(*f.Reason), fsm.MaxReason)
 	}
+	for i := range f.Calls {
+		f.Calls[i].Location = redact.Shorten(strict.Text(f.Calls[i].Location), fsm.MaxName)
+	}
 	for i := range f.Notes {
 		f.Notes[i].Reason = redact.Shorten(strict.Text(f.Notes[i].Reason), fsm.MaxReason)
 	}
