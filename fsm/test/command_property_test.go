@@ -42,7 +42,6 @@ var unmaskedFields = map[string]string{
 	"AdvanceFunction.Calls.MayRepeat":     callName,
 	"AdvanceFunction.Calls.Key":           callName,
 	"AdvanceFunction.Calls.Domain":        callName,
-	"AdvanceFunction.Calls.Location":      "it is a file name and a line number",
 	"AdvanceFunction.Unhandled":           callName,
 	"AdvanceFunction.Interrupts":          callName,
 	"AdvanceFunction.Notes.Ref":           callName,
@@ -212,7 +211,7 @@ func TestEveryTextOfAReportIsMaskedOrExempt(t *testing.T) {
 	isMasked := func(b command.Body, field any) bool {
 		m, ok := command.FieldsToMask(b)
 		return ok && (field == m.Output || field == m.Reason || len(m.Chunks) > 0 && field == &m.Chunks[0] || len(m.Lines) > 0 && field == &m.Lines[0].Text ||
-			len(m.Notes) > 0 && field == &m.Notes[0].Reason)
+			len(m.Notes) > 0 && field == &m.Notes[0].Reason || len(m.Calls) > 0 && field == &m.Calls[0].Location)
 	}
 	checkFields(t, unmaskedFields, func(b command.Body, field any) bool {
 		_, hasLease := reflect.TypeOf(b).Elem().FieldByName("Lease")
