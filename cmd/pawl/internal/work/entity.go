@@ -45,7 +45,7 @@ complete successfully. The call continues if the command times out.`,
 		},
 	}
 	c.Flags().StringVarP(&f.input, "input", "i", "{}", "arguments of the method: a JSON object, @FILE, or - for standard input")
-	c.Flags().StringVar(&f.key, "key", "", "idempotency key; a repeated call returns the first result")
+	c.Flags().StringVar(&f.key, "key", "", "execution key of the call; a repeated call returns the first result")
 	c.Flags().BoolVar(&f.wait, "wait", true, "wait for the result, up to --timeout; --wait=false prints only the execution id")
 	c.Flags().StringArrayVar(&f.requestContext, "request-context", nil, "entry of the request context, as KEY=VALUE; repeatable")
 	c.Flags().StringVar(&f.requestID, "request-id", "", cli.RequestIDUsage)

@@ -83,7 +83,7 @@ func newExecutionList(g *cli.Globals) *cobra.Command {
 	var quiet, stalled bool
 	c := &cobra.Command{
 		Use: "list [SEARCH]", Short: "List and search executions, newest first", Aliases: []string{"ls"},
-		Long: `List executions, newest first. The argument is an idempotency key, a correlation
+		Long: `List executions, newest first. The argument is an execution key, a correlation
 id, an execution id, a short id, words to search for, or a query.
 
 A query compares fields with =, !=, <, >, <=, >=, IN (…), BETWEEN … AND …, IS

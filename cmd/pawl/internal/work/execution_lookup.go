@@ -49,7 +49,7 @@ func AttachLookups(g *cli.Globals, c *cobra.Command) {
 		return
 	}
 	c.Annotations = map[string]string{cli.LookupAnnotation: "true"}
-	c.Flags().StringVar(&l.key, "key", "", "select the newest execution with this idempotency key, instead of an id")
+	c.Flags().StringVar(&l.key, "key", "", "select the newest execution with this execution key, instead of an id")
 	if l.filters = c.Flags().Lookup("definition") != nil; !l.filters {
 		c.Flags().String("definition", "", "definition to which --key applies, if several definitions use the key")
 	}

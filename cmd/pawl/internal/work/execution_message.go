@@ -29,7 +29,9 @@ A signal that arrives before the WAIT is rejected, unless the step has
 
 A function receives the signal by the name in --ref. It keeps a signal that
 arrives early. Send a value that is not an object as {"result": VALUE}.
-To complete a callback without its URL, pass its reference name to --ref.`,
+To complete a callback without its URL, pass its reference name to --ref and its
+body to --payload. The function checks the payload after this command has
+returned. If it rejects the payload, "pawl execution why" shows the reason.`,
 		Example: "  pawl execution signal 3f-05c2-a71 --ref parcel --payload '{\"tracking\":\"42\"}'", Args: cli.WantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			text, err := cli.ReadPayload(cmd, "payload", output)
@@ -62,7 +64,7 @@ To complete a callback without its URL, pass its reference name to --ref.`,
 			})
 		},
 	}
-	c.Flags().StringVar(&output, "payload", "{}", "output of the WAIT task: a JSON object, @FILE, or - for standard input")
+	c.Flags().StringVar(&output, "payload", "{}", "value of the signal, or output of the WAIT task: a JSON object, @FILE, or - for standard input")
 	c.Flags().StringVar(&status, "status", "COMPLETED", "final status of the WAIT task")
 	c.Flags().StringVar(&req.Key, "dedup-key", "", "deduplication key; the execution ignores a later signal with the same --ref and this key")
 	c.Flags().StringVar(&req.Ref, "ref", "", "name of a function's signal, or reference name of the WAIT task; the default is the first open WAIT")
@@ -124,7 +126,7 @@ open after --timeout, so set --idempotency-key if you may repeat the command.`,
 			return g.Change(cmd, effectOnWork, req, func(ctx context.Context, c *pawl.Client) error { return start(ctx, g, cmd, c, req, f.options) })
 		},
 	}
-	c.Flags().StringVar(&f.key, "key", "", "idempotency key of the execution that receives the request")
+	c.Flags().StringVar(&f.key, "key", "", "key of the execution that receives the request")
 	c.Flags().StringVar(&f.id, "id", "", "id or short id of the execution that receives the request")
 	c.Flags().StringVar(&f.payload, "payload", "null", "payload of the request: any JSON value, @FILE, or - for standard input")
 	c.Flags().StringVar(&f.start, "start", "", "start the function with this input if no execution with the key is open: a JSON object or @FILE")

@@ -46,7 +46,7 @@ func newExecutionStart(g *cli.Globals) *cobra.Command {
 	}
 	c.Flags().StringVarP(&f.input, "input", "i", "{}", "execution input: a JSON object, @FILE, or - for standard input")
 	c.Flags().Int32Var(&f.number, "version", 0, "definition version; 0 means the latest")
-	c.Flags().StringVar(&f.key, "key", "", "idempotency key, unique among the executions of the definition")
+	c.Flags().StringVar(&f.key, "key", "", "execution key, unique among the executions of the definition")
 	c.Flags().StringVar(&f.strategy, "on-conflict", "FAIL", "behavior if the key is in use: FAIL, RETURN_EXISTING, or FAIL_ON_RUNNING (reuses the key of a finished execution)")
 	c.Flags().StringVar(&f.correlation, "correlation", "", "correlation id")
 	c.Flags().Int32Var(&f.priority, "priority", 0, "priority from 0 to 99; higher priorities run first")
