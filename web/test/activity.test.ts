@@ -36,6 +36,7 @@ test('filters stay in the URL, and combine with a search, the status and a bulk 
   await expect(rows(page)).toHaveText([/booking.*sold out/])
   await expect(page.getByLabel('Function or workflow')).toHaveValue('booking')
   await expect(page.getByLabel('Started')).toHaveValue('1h')
+  await expect(link(page, 'Stalled functions')).toHaveAttribute('href', /definition=booking&period=1h/)
   await page.getByLabel('Select all matches').check()
   await button(page, 'Delete').click()
   await expect(button(page.getByRole('dialog'), 'Delete 1')).toBeVisible()

@@ -16,6 +16,8 @@ test('a function shows its calls and its stream, receives a signal, and is cance
   )
   await expect(badges).toHaveText(['Running', 'Suspended'])
   await expect(page.locator('.notice')).toContainText('waiting for the signal "received"')
+  await expect(page.locator('.notice')).toContainText(/returns\.go:\d+/)
+  await expect(card(page, 'Data')).toContainText(/State.*waiting for the parcel/s)
   await expect(button(page, 'Send message')).toHaveCount(0)
   expect(await accessibilityProblems(page)).toEqual([])
 
@@ -33,6 +35,7 @@ test('a function shows its calls and its stream, receives a signal, and is cance
   await expect(badges).toHaveText(['Running', 'Suspended'])
   await act(page, 'Cancel', { Reason: 'kept the teapot' })
   await expect(badges).toHaveText(['Terminated'])
+  await expect(page.getByText('Set state', { exact: true })).toBeVisible()
   await expect(row(page, 'example_cancel_pickup').last()).toContainText('Compensation')
 
   await link(page, 'version 1').click()

@@ -62,7 +62,9 @@ export function Selection({ run, nested, steps }: { run: Inspected; nested: Map<
           title={execution.requestFunction && execution.status === 'COMPLETED' ? 'Reply' : 'Output'}
           text={execution.output}
         />
-        {(execution.variables ?? '{}') !== '{}' && <Json title="Variables" text={execution.variables} />}
+        {(execution.variables ?? '{}') !== '{}' && (
+          <Json title={execution.function ? 'State' : 'Variables'} text={execution.variables} />
+        )}
       </div>
     </Card>
   )

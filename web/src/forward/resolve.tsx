@@ -35,7 +35,7 @@ export function resolveCall({ executionId, call: ref, name, actions = [], idempo
         label: 'Result',
         kind: 'code',
         required: true,
-        hint: 'Any JSON value. Enter null if the call returns nothing.',
+        hint: 'JSON of the type that the call returns, or null if it returns nothing. You cannot correct the result later.',
         when: ({ action }) => action === 'RESULT',
       },
       error: {

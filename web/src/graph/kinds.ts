@@ -34,7 +34,7 @@ const kindNames: Partial<Record<string, string>> = {
 }
 
 /** The names that the SDKs use for the calls of a function. */
-const callNames: Partial<Record<string, string>> = { WAIT: 'Sleep' }
+const callNames: Partial<Record<string, string>> = { WAIT: 'Sleep', SET_VARIABLE: 'Set state' }
 
 /** The name of a step type for display, such as "Worker task" or "HTTP poll". */
 export const kindName = (type = '', isCall = false): string =>

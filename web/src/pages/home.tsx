@@ -76,7 +76,7 @@ export function HomePage() {
             {!denial('Definition.Apply') && (
               <>
                 <a href="/editor">Write a workflow</a> and test it here, or follow{' '}
-                <a href="/docs/first-hour">the tutorial</a>.
+                <a href="/docs/tutorial">the tutorial</a>.
               </>
             )}
           </Empty>
@@ -89,7 +89,7 @@ export function HomePage() {
           <QueueWait samples={activity.data?.samples} />
         </div>
       )}
-      {readsCluster && prefix && <small>The charts cover all namespaces.</small>}
+      {readsCluster && <small>The charts cover all namespaces.</small>}
       <DevPanel cluster={cluster} />
       {cluster.local && <PolicyScript>{(s) => <s.CarrierPanel />}</PolicyScript>}
       {(readsExecutions || readsQueues) && (

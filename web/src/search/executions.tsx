@@ -27,7 +27,7 @@ export const SearchTabs = ({ current }: { current: string }) => (
 
 export function ExecutionsPage() {
   const params = useParams()
-  const { status, cursor } = params
+  const { status, cursor, definition, period, from, to } = params
   const selectors = useSelectors()
   const { search, text } = selectors
   const filters = filterQuery(params)
@@ -57,7 +57,7 @@ export function ExecutionsPage() {
       live={live}
       actions={
         <>
-          <a class="button" href={href(['executions'], { query: stalledQuery })}>
+          <a class="button" href={href(['executions'], { query: stalledQuery, definition, period, from, to })}>
             Stalled functions
           </a>
           <SavedQueries />
