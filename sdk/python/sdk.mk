@@ -4,7 +4,7 @@ PY_BIN = $(CURDIR)/$(PY_SDK)/.venv/bin
 PY_EXAMPLES = $(wildcard examples/functions/*/python)
 PY_CODE = $(PY_SDK) $(PY_EXAMPLES) examples/quickstart/python test/conformance/programs/python test/ledger/programs/python test/peers/python test/proxy/programs/python test/release/tracing/programs/python
 PY_TEST = PAWL_BINARY='$(CURDIR)/bin/pawl' $(PY_BIN)/python -m pytest -q -p no:cacheprovider -c $(PY_SDK)/pyproject.toml
-PY_CODE += cmd/pawl/scaffold/python test/upgrade/agents
+PY_CODE += cmd/pawl/scaffold/python test/upgrade/agents web/test
 # "make agents" checks the types of these packages, because it installs their frameworks.
 PY_ADAPTERS = $(PY_SDK)/src/pawl/langchain $(PY_SDK)/src/pawl/openai_agents $(PY_SDK)/src/pawl/pydantic_ai
 

@@ -5,8 +5,9 @@ import contextlib
 import os
 from typing import Literal
 
-import pawl
 from pydantic import BaseModel, Field
+
+import pawl
 
 answer = pawl.Signal("answer", str)
 
