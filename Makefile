@@ -202,7 +202,7 @@ console-test: console-packages program python-sdk-build ## the console in a brow
 	@for name in $(CONSOLE_FILES); do test -f web/$$name || { echo "CONSOLE_TESTS: there is no file web/$$name" >&2; exit 1; }; done
 	npm --prefix web test -- $(CONSOLE_FILES)
 
-console-pictures: console-packages program ## the pictures in docs/images, and how fast pages come; needs the same
+console-pictures: console-packages program python-sdk-build ## the pictures in docs/images, and how fast pages come; needs the same
 	npm --prefix web run pictures
 
 console-packages: web/node_modules/ready

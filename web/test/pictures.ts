@@ -1,25 +1,26 @@
 // Takes the pictures of docs/console.md and prints its figures. All pages go to test-results, to be looked at.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { copyFileSync, existsSync } from 'node:fs'
-import type { Page } from '@playwright/test'
+import { createInterface } from 'node:readline'
+import type { Page, PageScreenshotOptions } from '@playwright/test'
 import type { NewCall } from '../src/api/types'
-import { runFunction, startFunction } from './function-worker'
+import { runFunction } from './function-worker'
 import { startLong, startWide } from './large'
-import { badge, button, expect, flow, type Pawl, step, test } from './rig'
+import { badge, button, expect, flow, Pawl, step, test } from './rig'
 import { open, tour } from './tour'
 
 test.use({ flags: '--example' })
 
-async function shoot(page: Page, name: string) {
+async function shoot(page: Page, name: string, options?: PageScreenshotOptions) {
   const [path, published] = ['test-results/pages', '../docs/images'].map((folder) => `${folder}/${name}.png`)
-  await page.screenshot({ path })
+  await page.screenshot({ ...options, path })
   if (existsSync(published)) copyFileSync(path, published)
 }
 
 test('pictures', async ({ page, pawl }) => {
   test.slow()
   const pages = await tour(pawl)
-  const triggers = [{ name: 'requested', event: { event: 'shop:returns' } }]
-  await pawl.call('Function.Register', { name: 'example_return', version: 1, protocol: 2, triggers: { triggers } })
   await expect
     .poll(async () => (await pawl.call('Cluster.Activity')).samples?.length ?? 0, { timeout: 90_000 })
     .toBeGreaterThan(22)
@@ -78,7 +79,15 @@ test('picture of a policy', async ({ page, pawl }) => {
 
 /** Plays the worker of an agent that looks up an order and answers. */
 async function supportChat(pawl: Pawl) {
-  const id = await startFunction(pawl, 'support_chat')
+  await pawl.call('Function.Register', {
+    name: 'support_chat',
+    version: 1,
+    protocol: 2,
+    strict: true,
+    forwardOnly: true,
+  })
+  const id = await pawl.start('support_chat')
+  const forwardOnly = { protocol: 2, strict: true, rules: 'FUNCTION_RULES_V0_6' } as const
   const [model, order] = ['small', { order: 'A-1' }]
   const user = (text: string) => ({ model, prompt: [{ role: 'user', text }] })
   const reply = (input: number, output: number, part: object) => ({
@@ -115,12 +124,14 @@ async function supportChat(pawl: Pawl) {
     const name = `support.${suffix}`
     const ref = known > 1 ? `${name}__${known}` : name
     const calls: NewCall[] = [{ kind: 'CALL_KIND_STEP', name, ref, input: JSON.stringify(input) }]
-    await runFunction(pawl, 'support_chat', { advance: { protocol: 2, known, calls, suspend: {} } })
+    await runFunction(pawl, 'support_chat', { advance: { ...forwardOnly, known, calls, suspend: {} } })
     const task = await pawl.lease(name)
     await pawl.call('Task.Complete', { ...task, output: JSON.stringify(output) })
     if (suffix !== 'model') taskId = task.taskId
   }
-  await runFunction(pawl, 'support_chat', { advance: { protocol: 2, known: steps.length, return: { output: '{}' } } })
+  await runFunction(pawl, 'support_chat', {
+    advance: { ...forwardOnly, known: steps.length, return: { output: '{}' } },
+  })
   return `/executions/${id}?view=conversation&task=${taskId}`
 }
 
@@ -128,6 +139,54 @@ test('picture of a conversation', async ({ page, pawl }) => {
   await page.setViewportSize({ width: 1440, height: 860 })
   await open(page, await supportChat(pawl))
   await shoot(page, 'conversation')
+})
+
+const ordersPerHour = [9, 12, 16, 18, 21, 19, 17, 16, 18, 22, 26, 24, 19, 13, 8, 5, 3, 2, 2, 3, 4, 7, 10, 13]
+/** In this hour, every third card is declined. */
+const badHour = 10
+
+/** Runs the orders of one day on a cluster that skips time. It returns the time at which the last order has ended. */
+async function runOneDay(pawl: Pawl, control: string): Promise<string> {
+  const skip = async (query: string) =>
+    expect((await fetch(`${control}/skip?${query}`, { method: 'POST' })).ok).toBe(true)
+  await expect(() => pawl.call('Definition.Get', { name: 'checkout' })).toPass({ timeout: 60_000 })
+  let [order, last] = [0, '']
+  for (const [hour, orders] of ordersPerHour.entries()) {
+    if (hour > 0) await skip('by=1h')
+    for (let i = 0; i < orders; i++) {
+      const declined = ++order % (hour === badHour ? 3 : 40) === 0
+      last = await pawl.start('checkout', { declined, packing_seconds: 20 + orders + (order % 7) })
+    }
+  }
+  await skip('until=idle')
+  return (await pawl.execution(last)).ended!
+}
+
+test('picture of a function', async ({ page }) => {
+  const sandbox = spawn('../bin/pawl', ['sandbox', '--skip-time', '--nodes=1'], { stdio: ['pipe', 'pipe', 'inherit'] })
+  const [line] = await once(createInterface(sandbox.stdout), 'line')
+  const { addr, control } = JSON.parse(line) as { addr: string; control: string }
+  const worker = spawn('../sdk/python/.venv/bin/python', ['test/orders.py'], {
+    env: { ...process.env, PAWL_ADDR: addr },
+    stdio: 'ignore',
+  })
+  try {
+    const pawl = new Pawl([`http://${addr}`])
+    // The sandbox serves no console, so only the API calls go to it.
+    await page.route('**/pawl.api.v1.*/*', async (route) => {
+      const response = await pawl.post(new URL(route.request().url()).pathname, route.request().postData()!)
+      await route.fulfill({ json: await response.json() })
+    })
+    await page.clock.setSystemTime(await runOneDay(pawl, control))
+    await page.setViewportSize({ width: 1440, height: 860 })
+    await open(page, '/definitions/checkout')
+    // The picture ends above the workers, whose times do not follow the skipped clock.
+    await shoot(page, 'function', { clip: { x: 0, y: 0, width: 1440, height: 662 } })
+  } finally {
+    await page.unrouteAll({ behavior: 'ignoreErrors' })
+    worker.kill()
+    sandbox.stdin.end()
+  }
 })
 
 test('figures', async ({ browser, pawl }) => {

@@ -29,7 +29,7 @@ export async function tour(pawl: Pawl): Promise<Record<string, string>> {
     entities: '/entities',
     definitions: '/definitions',
     definition: '/definitions/example_order',
-    function: '/definitions/example_return',
+    'example-function': '/definitions/example_return',
     editor: '/editor',
     'task-types': '/task-types',
     'task-type': `/task-types/${type.name}`,
