@@ -9,6 +9,7 @@ import (
 
 	"github.com/pawlhq/pawl/internal/testwait"
 	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/sdk/sdktest"
 )
 
 func stagedFunction() *pawl.Function[int, int] {
@@ -104,5 +105,30 @@ func TestWaitReportsTheStallOfAChildOrOfTheHolderOfALock(t *testing.T) {
 			stall, ok := errors.AsType[*pawl.StalledError](errorOf(e.Wait(ctx)))
 			return ok && strings.Contains(stall.Reason, "it waits for execution") && strings.Contains(stall.Reason, "outage")
 		})
+	}
+}
+
+func TestWaitHidesTheErrorOfAStallFromAStarter(t *testing.T) {
+	t.Parallel()
+	cluster := sdktest.StartSecure(t, 1)
+	step := pawl.NewStep("down", failAlways, pawl.Retries(0))
+	f := pawl.NewDurable("order", func(c *pawl.Context, n int) (int, error) { return step.Call(c, n) })
+	if err := pawl.Register(t.Context(), cluster.Client, f, step); err != nil {
+		t.Fatal(err)
+	}
+	w := pawl.NewWorker(cluster.Client)
+	w.Add(f, step)
+	cluster.Work(w)
+	starter := must(cluster.Dial(pawl.WithToken(cluster.Token("shop", "starter", "order"))))(t)
+	e := must(f.Start(t.Context(), starter, 1))(t)
+
+	var stall *pawl.StalledError
+	testwait.Until(t, "the wait reports a stall", func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+		defer cancel()
+		return errors.As(errorOf(e.Wait(ctx)), &stall)
+	})
+	if text := stall.Error(); strings.Contains(text, "outage") || !strings.Contains(text, "execution.read") {
+		t.Errorf("got %q, want the missing permission instead of the step's error", text)
 	}
 }
