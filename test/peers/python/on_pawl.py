@@ -22,7 +22,7 @@ async def c(payload: Payload) -> Payload:
     return load.step(payload, "c")
 
 
-@pawl.function
+@pawl.durable
 async def chain(payload: Payload) -> Payload:
     return await c(await b(await a(payload)))
 

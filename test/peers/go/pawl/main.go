@@ -18,7 +18,7 @@ func step(mark string) *pawl.Step[load.Payload, load.Payload] {
 
 var a, b, c = step("a"), step("b"), step("c")
 
-var chain = pawl.NewFunction("chain", func(ctx *pawl.Context, p load.Payload) (load.Payload, error) {
+var chain = pawl.NewDurable("chain", func(ctx *pawl.Context, p load.Payload) (load.Payload, error) {
 	return c.Call(ctx, b.Must(ctx, a.Must(ctx, p)))
 })
 

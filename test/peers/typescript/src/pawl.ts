@@ -4,7 +4,7 @@ import { measure, settings, step, type Payload } from './load.js'
 
 const steps = ['a', 'b', 'c'].map((mark) => pawl.step(mark, (payload: Payload) => step(payload, mark)))
 
-const chain = pawl.fn('chain', async (payload: Payload) => {
+const chain = pawl.durableFn('chain', async (payload: Payload) => {
   for (const durableStep of steps) payload = await durableStep(payload)
   return payload
 })
