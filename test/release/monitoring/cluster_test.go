@@ -55,6 +55,7 @@ func TestPrometheusMonitorsARealCluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	setQuota(t, f)
 	startLoad(t, f)
 	p := startPrometheus(t, f, monitor.Token)
 	p.await(clusterIsComplete, true)

@@ -29,6 +29,22 @@ const (
 	declineEvery = 50
 )
 
+// setQuota sets a quota that the load does not reach, because a namespace without a quota has no metric for it.
+func setQuota(t *testing.T, f *fleet.Fleet) {
+	admin, err := f.NewAccount(t.Context(), "ops", "admin")
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, err := pawl.Dial(t.Context(), admin.Options...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if _, err := c.Namespaces().Update(t.Context(), &apiv1.UpdateNamespaceRequest{Name: "default", MaxOpen: new(uint64(100_000))}); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // startLoad runs a worker, starts executions and cancels streams and long polls until the test ends.
 func startLoad(t *testing.T, f *fleet.Fleet) {
 	ctx := t.Context()
