@@ -16,7 +16,6 @@ test('a function shows its calls and its stream, receives a signal, and is cance
   )
   await expect(badges).toHaveText(['Running', 'Suspended'])
   await expect(page.locator('.notice')).toContainText('waiting for the signal "received"')
-  await expect(page.locator('.notice')).toContainText(/returns\.go:\d+/)
   await expect(card(page, 'Data')).toContainText(/State.*waiting for the parcel/s)
   await expect(button(page, 'Send message')).toHaveCount(0)
   expect(await accessibilityProblems(page)).toEqual([])

@@ -24,7 +24,7 @@ type returnRequest struct {
 }
 
 // returns is the shop's example of a durable function.
-var returns = pawl.NewDurable("example_return", func(c *pawl.Context, r returnRequest) (values, error) {
+var returns = pawl.NewFunction("example_return", func(c *pawl.Context, r returnRequest) (values, error) {
 	reply := replyToCustomer.Go(c, r)
 	if _, err := bookPickup.Call(c, r); err != nil {
 		return nil, err
@@ -44,7 +44,7 @@ var returns = pawl.NewDurable("example_return", func(c *pawl.Context, r returnRe
 	}
 	pawl.SetState(c, values{"stage": "received"})
 	return refund.Call(c, r)
-})
+}, pawl.StrictFunction())
 
 var (
 	// replyToCustomer emits its reply word by word, as a language model would.
