@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
@@ -34,6 +35,7 @@ var functions = kind{
 	name: "functions", about: "run durable functions with sagas, signals and streams, and kill their workers",
 	documents: functionPolicies(),
 	clients:   6,
+	begin:     registerFunctions(chaosSaga.Name, chaosSquares.Name, chaosStream.Name, chaosInbox.Name),
 	serve:     serveFunctions,
 	turn: func(ctx context.Context, c *client) error {
 		switch c.index { // With fixed roles, even a short run exercises every guarantee.
@@ -49,6 +51,19 @@ var functions = kind{
 		return c.sagaTurn(ctx, endComplete)
 	},
 	checks: functionChecks,
+}
+
+// registerFunctions returns a begin hook that registers classic functions. Unlike the implicit registration in
+// Function.Start, it waits through a long outage, which the first fault may already have caused.
+func registerFunctions(names ...string) func(context.Context, *client) error {
+	return func(ctx context.Context, c *client) error {
+		for _, name := range names {
+			if _, err := c.Functions().Register(ctx, &apiv1.RegisterFunctionRequest{Name: name, Version: 1}); err != nil {
+				return fmt.Errorf("register function %s: %w", name, err)
+			}
+		}
+		return nil
+	}
 }
 
 // functionPolicies returns task types that never run out of retries.

@@ -48,11 +48,7 @@ var leases = kind{
 		}
 		return w.Run(ctx)
 	},
-	begin: func(ctx context.Context, c *client) error { // the first start registers the function
-		payment, _ := c.payments()
-		_, err := payment.Start(ctx, c.Client, struct{}{})
-		return err
-	},
+	begin: registerFunctions("chaos_payment"),
 	turn: func(ctx context.Context, c *client) error {
 		if c.index == 0 {
 			return c.abandonLease(ctx)
