@@ -141,6 +141,9 @@ func (p *Pool) ask(ctx context.Context, r *request) (Outcome, error) {
 	if err != nil {
 		return failed(fsm.JobThrew, err.Error()), nil
 	}
+	if err := ctx.Err(); err != nil {
+		return Outcome{}, err
+	}
 	room := p.room
 	if r.Check || r.Language == JSONSchema { // which scripts that never end must not hold up
 		room = p.prompt
@@ -152,14 +155,41 @@ func (p *Pool) ask(ctx context.Context, r *request) (Outcome, error) {
 	case <-p.closing:
 		return Outcome{}, ErrPoolClosed
 	}
+	if room == p.prompt {
+		return p.runCheck(ctx, frame, r.Limit)
+	}
+	return p.run(ctx, frame, r.Limit, room)
+}
+
+// runCheck is like run, but if ctx ends, the check continues in the background until its own time limit.
+//
+// Canceling a check would kill the only child for checks, and a restart costs far more than a check. In a
+// backlog, the next caller is also close to its deadline, so every caller would kill a child and none would succeed.
+func (p *Pool) runCheck(ctx context.Context, frame []byte, limit time.Duration) (Outcome, error) {
 	var o Outcome
-	var c *process
-	c, err = p.take(ctx)
+	var err error
+	done := make(chan struct{})
+	go func() { // It holds the slot for checks, so Close waits for its child.
+		defer close(done)
+		o, err = p.run(context.WithoutCancel(ctx), frame, limit, p.prompt)
+	}()
+	select {
+	case <-done:
+		return o, err
+	case <-ctx.Done():
+		return Outcome{}, ctx.Err()
+	}
+}
+
+// run sends an encoded request to a child, and kills the child if ctx ends. It releases the caller's slot in room.
+func (p *Pool) run(ctx context.Context, frame []byte, limit time.Duration, room chan struct{}) (Outcome, error) {
+	var o Outcome
+	c, err := p.take(ctx)
 	for range tries {
 		if err != nil {
 			break
 		}
-		if o, err = c.ask(ctx, frame, r.Limit); err == nil || ctx.Err() != nil || p.isClosed() {
+		if o, err = c.ask(ctx, frame, limit); err == nil || ctx.Err() != nil || p.isClosed() {
 			break
 		}
 		p.log.Warn("a script process was killed", "err", err)
