@@ -234,10 +234,16 @@ conformance-production: nginx-packages program ## the same with TLS, restricted 
 
 conformance-packages: python-sdk-packages typescript-sdk-packages
 
-.PHONY: ledger ledger-builds ledger-serverless
-ledger: program ## random programs and faults in every SDK, checked against a bank's ledger; LANGUAGES, FAMILIES and SEEDS select less
+.PHONY: ledger ledger-forward ledger-releases ledger-builds ledger-serverless
+ledger: program ## random programs and faults in every SDK, checked against a bank's ledger; LANGUAGES, FAMILIES, SEEDS and CASES select less
 	env -u NODE_EXTRA_CA_CERTS $(GO) test $(TEST_FLAGS) -v -count=1 -timeout 1h -run '^TestLedger$$' ./test/ledger -args -pawl '$(CURDIR)/bin/pawl' \
-	  -languages '$(LANGUAGES)' -families '$(FAMILIES)' -seeds '$(SEEDS)' $(LEDGER_FLAGS)
+	  -languages '$(LANGUAGES)' -families '$(FAMILIES)' -seeds '$(SEEDS)' -cases '$(CASES)' $(LEDGER_FLAGS)
+
+ledger-forward: FAMILIES = forward
+ledger-forward: ledger ## only the ledger's scenarios with forward-only functions, faults and an operator
+
+ledger-releases: FAMILIES = releases
+ledger-releases: ledger ## the ledger's scenarios that deploy changed types and steps
 
 ledger-builds: FAMILIES = builds
 ledger-builds: ledger ## only the ledger's scenarios with three builds and arbitrary edits

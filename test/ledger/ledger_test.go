@@ -24,13 +24,15 @@ var (
 	serverBinary = flag.String("pawl", "", "the pawl binary")
 	languageList = flag.String("languages", "", "go, python, typescript or json, separated by spaces or commas; all by default")
 	seedList     = flag.String("seeds", "", "seeds, separated by spaces or commas; by default, PAWL_RUNS seeds from PAWL_SEED")
-	familyList   = flag.String("families", "", "general, forward, owners, builds, keys, backlog, method or fields, separated by spaces or commas; by default, general, forward and a sample of the others")
+	familyList   = flag.String("families", "", familyNames+", separated by spaces or commas; by default, general, forward and a sample of the others except releases")
+	caseList     = flag.String("cases", "", "scripted cases of the family forward or releases, separated by spaces or commas; all by default, and none with -seeds")
 	archiveList  = flag.String("archive", "go json", "the languages whose clusters archive every finished execution after a second")
 	maxShrunk    = flag.Int("shrink", 2, "the number of failures to shrink in each language")
 	idleTimeout  = flag.Duration("idle", testwait.Timeout, "the time after which a scenario without progress fails")
 )
 
 const (
+	familyNames  = "general, forward, releases, owners, builds, keys, backlog, method or fields"
 	defaultSeeds = 300
 	// sampleSeeds is the size of CI's run, which starts at the seed 1.
 	sampleSeeds = 60
@@ -90,6 +92,12 @@ func TestLedger(t *testing.T) {
 	}
 	for _, language := range languages {
 		t.Run(language, func(t *testing.T) {
+			if language != "json" && slices.Contains(fields(*familyList), "releases") {
+				t.Run("releases", func(t *testing.T) { runReleases(t, language, seeds) })
+			}
+			if *familyList == "releases" {
+				return
+			}
 			target := prepare(t, language, dir)
 			var background sync.WaitGroup
 			defer background.Wait()
@@ -144,13 +152,29 @@ func chooseSeeds(t *testing.T) (seeds []uint64) {
 		check(t, err)
 		seeds = append(seeds, n)
 	}
-	if seeds == nil {
+	if *caseList != "" && *familyList != "forward" && *familyList != "releases" {
+		t.Fatal("CASES needs FAMILIES=forward or FAMILIES=releases")
+	}
+	if seeds == nil && *caseList == "" {
 		first := seed.Of(t)
 		for i := range seed.Runs(t, defaultSeeds) {
 			seeds = append(seeds, first+i)
 		}
 	}
 	return seeds
+}
+
+// chooseCases returns the selected names among all scripted cases of a family.
+func chooseCases(t *testing.T, all []string) []string {
+	if *caseList == "" && *seedList == "" {
+		return all
+	}
+	for _, name := range fields(*caseList) {
+		if !slices.Contains(all, name) {
+			t.Fatalf("the case is %q, want one of %s", name, strings.Join(all, ", "))
+		}
+	}
+	return fields(*caseList)
 }
 
 // isFixedSample reports whether a run has at least the scenarios of CI's sample.
@@ -164,7 +188,7 @@ func chooseScenarios(t *testing.T, language string, seeds []uint64) (scenarios [
 			switch {
 			case family == "general":
 				scenarios = append(scenarios, generate(s, language == "json"))
-			case family == "forward", family == "owners": // They have their own scenarios.
+			case family == "forward", family == "releases", family == "owners": // They have their own scenarios.
 			case family == "builds":
 				if language != "json" && (*familyList != "" || i < len(seeds)/buildSampleRatio && buildFault(s) == sampledBuildFault[language]) {
 					scenarios = append(scenarios, generateBuilds(s))
@@ -174,7 +198,7 @@ func chooseScenarios(t *testing.T, language string, seeds []uint64) (scenarios [
 					scenarios = append(scenarios, generateKeys(s))
 				}
 			case scriptFamilies[family].generate == nil:
-				t.Fatalf("the family is %q, want general, forward, owners, builds, keys, backlog, method or fields", family)
+				t.Fatalf("the family is %q, want %s", family, familyNames)
 			case language != "json" && (*familyList != "" || i < len(seeds)*scriptFamilies[family].sample/defaultSeeds):
 				scenarios = append(scenarios, generateScript(family, s))
 			}
