@@ -1,6 +1,6 @@
 # Three secure Pawl nodes on one machine. It needs Docker Compose 2.24 or later.
 #
-#   docker build --tag localhost/pawl:0.5.0 ..     # or set PAWL_IMAGE to an image in your registry
+#   docker build --tag localhost/pawl:0.6.0 ..     # or set PAWL_IMAGE to an image in your registry
 #   docker compose up --detach --wait
 #   docker compose cp pawl-1:/keys ./keys     # keep this copy: the volumes cannot be read without it
 #   pawl login https://127.0.0.1:8080 --keys ./keys
@@ -14,7 +14,7 @@ name: pawl
 
 x-container: &container
   # The prefix "localhost/" prevents a pull from Docker Hub. This image gets access to the cluster key.
-  image: ${PAWL_IMAGE:-localhost/pawl:0.5.0}
+  image: ${PAWL_IMAGE:-localhost/pawl:0.6.0}
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]

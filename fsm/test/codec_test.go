@@ -500,8 +500,8 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// newestReleased is the State version of the latest release, 0.5.0.
-const newestReleased = command.Version18
+// newestReleased is the State version of the latest release, 0.6.0.
+const newestReleased = command.Version19
 
 // TestRecordedLogsGiveTheirDigests replays the logs that each version wrote. A change of
 // what the machine does with old entries shows here first. The flag -rewrite records only

@@ -1,12 +1,13 @@
 # The upgrade test. To add a release, list it here and in the table "releases" of upgrade_test.go, and record its data.
 RELEASES = 0.1.0 0.2.0 $(SDK_RELEASES)
 # These releases include the Python and TypeScript SDKs.
-SDK_RELEASES = 0.3.0 0.4.0 0.5.0
+SDK_RELEASES = 0.3.0 0.4.0 0.5.0 0.6.0
 COMMIT_0.1.0 = 897863e
 COMMIT_0.2.0 = 6a53815
 COMMIT_0.3.0 = 3dfeea19
 COMMIT_0.4.0 = 7cd84706
 COMMIT_0.5.0 = 5b397f3b
+COMMIT_0.6.0 = a11a9d2c
 
 # Each version has a directory in UPGRADE. The source tree of a release is in a hidden subdirectory, which code checks ignore.
 UPGRADE = $(CURDIR)/bin/upgrade
@@ -29,7 +30,7 @@ upgrade: upgrade-build ## rolling upgrades under load and rollbacks, from the ol
 	$(if $(AI_SDK_RELEASE),PYTHONPATH='$(UPGRADE)/$(AI_SDK_RELEASE)/.source/$(PY_SDK)/src' PAWL_BINARY='$(UPGRADE)/current/pawl' \
 	  '$(PY_BIN)/python' -m pytest -q -p no:cacheprovider test/released/testdata/0.4.0/python/test_message_order.py)
 
-upgrade-fixtures: $(RELEASE:%=$(UPGRADE)/%/built) ## record the data and backups of RELEASE=0.5.0 as test fixtures
+upgrade-fixtures: $(RELEASE:%=$(UPGRADE)/%/built) ## record the data and backups of RELEASE=0.6.0 as test fixtures
 	$(GO) test $(TEST_FLAGS) -count=1 -tags record -run RecordFixtures ./test/upgrade -args -programs '$(UPGRADE)' \
 	  -release '$(RELEASE)' -record '$(CURDIR)/cmd/pawl/testdata/$(RELEASE)'
 

@@ -29,7 +29,9 @@ var (
 )
 
 // releases maps each release in upgrade.mk to its newest State version.
-var releases = map[string]fsm.Version{"0.1.0": fsm.Version1, "0.2.0": fsm.Version7, "0.3.0": fsm.Version12, "0.4.0": fsm.Version17, "0.5.0": fsm.Version18}
+var releases = map[string]fsm.Version{
+	"0.1.0": fsm.Version1, "0.2.0": fsm.Version7, "0.3.0": fsm.Version12, "0.4.0": fsm.Version17, "0.5.0": fsm.Version18, "0.6.0": fsm.Version19,
+}
 
 const (
 	// pace is the time between two orders of a customer. Two clusters with this load must not saturate two cores.
