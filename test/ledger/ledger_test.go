@@ -134,7 +134,7 @@ func runForward(t *testing.T, classic target, seeds []uint64) {
 	} else {
 		command = []string{classic.command[0], strings.Replace(classic.command[1], "main", "forward", 1)}
 	}
-	forward.Run(t, forward.Config{Server: *serverBinary, Language: classic.language, Interpreter: command}, seeds)
+	forward.Run(t, forward.Config{Server: *serverBinary, Language: classic.language, Interpreter: command}, seeds, chooseCases(t, forward.Cases()))
 }
 
 func makeTarget() string {

@@ -70,9 +70,7 @@ type Reporter interface {
 func Check(t Reporter, run Run) { check(t, run, failures) }
 
 func check(t Reporter, run Run, list []Failure) {
-	list = slices.DeleteFunc(slices.Clone(list), func(f Failure) bool {
-		return f.Family != run.Family || f.Languages != nil && !slices.Contains(f.Languages, run.Language)
-	})
+	list = entriesOf(list, run.Family, run.Language)
 	for _, o := range run.Outcomes {
 		if o.Err != nil && !slices.ContainsFunc(list, o.matches) {
 			name, selector := fmt.Sprint("seed ", o.Seed), fmt.Sprint("SEEDS=", o.Seed)
@@ -86,6 +84,17 @@ func check(t Reporter, run Run, list []Failure) {
 	for _, f := range list {
 		checkEntry(t, run, f)
 	}
+}
+
+func entriesOf(list []Failure, family, language string) []Failure {
+	return slices.DeleteFunc(slices.Clone(list), func(f Failure) bool {
+		return f.Family != family || f.Languages != nil && !slices.Contains(f.Languages, language)
+	})
+}
+
+// Unexpected reports whether the outcome has an error that no entry explains.
+func (o Outcome) Unexpected(family, language string) bool {
+	return o.Err != nil && !slices.ContainsFunc(entriesOf(failures, family, language), o.matches)
 }
 
 // matches reports whether an entry explains the outcome. A scripted case can match only its own entry.

@@ -5,5 +5,31 @@ package expected
 var failures = []Failure{
 	// The family forward.
 
+	// A callback's timeout runs while the step that sends its URL is failing, so an outage refunds the order.
+	{Name: "outage-expires-a-callback", Family: "forward", Rule: "false timeout", Feature: "late callback URL"},
+	// A read counts as an effect, so the next batch does not replace a keyed child whose payment was declined.
+	{Name: "read-blocks-a-declined-item", Family: "forward", Rule: "missing work", Feature: "keyed child with a read"},
+	// A printed resolve names its call by the reference name, so it can resolve the payment of a later round.
+	{Name: "resolve-reaches-the-next-round", Family: "forward", Rule: "misdirected command", Feature: "printed reference name"},
+
 	// The family releases.
+
+	// A renamed field of a recorded result gets its default, so the order loses its discount.
+	{Name: "renamed-result-field", Family: "releases", Rule: "wrong amount", Feature: "payment without the renamed field of a result"},
+	// A renamed field of a signal gets its default, so the order loses its tip.
+	{Name: "renamed-signal-field", Family: "releases", Rule: "wrong amount", Feature: "payment without the renamed field of a signal"},
+	// A renamed field of a remote step's argument gets its default, so the order pays nothing.
+	{Name: "renamed-argument-field", Family: "releases", Rule: "wrong amount", Feature: "payment without the renamed field of an argument"},
+	// An old worker ignores an argument that newer code has added, so the order loses its coupon.
+	{Name: "dropped-new-argument", Family: "releases", Rule: "wrong amount", Feature: "payment by an old worker without the new argument"},
+	// A new optional field in a step's argument stalls the orders that have already called the step.
+	{Name: "new-optional-argument", Family: "releases", Rule: "needless stall", Feature: "recorded call without a new optional field"},
+	// A signal that does not fit its type is discarded, so a shipped order times out and is refunded.
+	{Name: "unreadable-signal", Family: "releases", Rule: "false timeout", Feature: "signal without a newly required field"},
+	// The stall after a replaced payment step advises dropped, which makes a paid order pay again.
+	{Name: "replaced-step-pays-twice", Family: "releases", Rule: "duplicate payment", Feature: "replaced step that was dropped as advised"},
+	// The retries of another service's step stay on its broken build, and no printed command moves them.
+	{Name: "fix-misses-remote-retry", Family: "releases", Rule: "dead end", Feature: "remote retry on a replaced build"},
+	// The manual's recipe for moving a step to another service omits the step's compensation.
+	{Name: "moved-step-loses-refund", Family: "releases", Rule: "lost refund", Feature: "payment through a moved step"},
 }

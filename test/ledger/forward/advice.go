@@ -28,10 +28,15 @@ const (
 
 var codeSpan = regexp.MustCompile("`([^`]+)`")
 
+// withoutPlaceholder converts a printed command to the form of commandLine.
+var withoutPlaceholder = strings.NewReplacer("'", "", " JSON", "", " MESSAGE", "")
+
 // option is one operation of a remedy.
 type option struct {
 	*apiv1.WaitReason
 	action action
+	// printed is the command as a text names it, with its placeholder. It is empty if only the remedy offers the operation.
+	printed string
 }
 
 func flagOf(a action) string { return "--" + strings.ToLower(strings.ReplaceAll(a.String(), "_", "-")) }
@@ -48,10 +53,10 @@ func (o option) commandLine() string {
 func offered(reasons ...*apiv1.WaitReason) (options []option) {
 	for _, reason := range reasons {
 		if reason.Remedy.GetRetry() {
-			options = append(options, option{reason, retry})
+			options = append(options, option{WaitReason: reason, action: retry})
 		}
 		for _, a := range reason.Remedy.GetActions() {
-			options = append(options, option{reason, a})
+			options = append(options, option{WaitReason: reason, action: a})
 		}
 	}
 	return options
@@ -61,14 +66,14 @@ func offered(reasons ...*apiv1.WaitReason) (options []option) {
 func namedCommands(text string) (lines []string) {
 	resolve := ""
 	for _, span := range codeSpan.FindAllStringSubmatch(text, -1) {
-		words := strings.Fields(strings.ReplaceAll(span[1], "'", ""))
+		words := strings.Fields(span[1])
 		if strings.HasPrefix(span[1], "pawl execution resolve ") && len(words) >= 6 {
 			resolve, words = strings.Join(words[:6], " "), words[6:]
 		} else if strings.HasPrefix(span[1], "pawl ") {
 			lines = append(lines, span[1])
 		}
 		if resolve != "" && len(words) > 0 && strings.HasPrefix(words[0], "--") {
-			lines = append(lines, resolve+" "+words[0])
+			lines = append(lines, resolve+" "+strings.Join(words, " "))
 		}
 	}
 	return lines
@@ -83,11 +88,12 @@ func (e *evidence) advised(reasons []*apiv1.WaitReason) (options []option, err e
 		}
 		all, before := append(offered(reasons...), offered(reason)...), len(options)
 		for _, line := range namedCommands(reason.Text) {
-			if o := last(all, func(o option) bool { return o.commandLine() == line }); o.WaitReason != nil {
+			if o := last(all, func(o option) bool { return o.commandLine() == withoutPlaceholder.Replace(line) }); o.WaitReason != nil {
+				o.printed = line
 				options = append(options, o)
 			} else if reason.Kind == "backoff" && line == "pawl execution retry "+x.Id { // Only stalls have a remedy.
 				delayed := &apiv1.WaitReason{TaskId: reason.TaskId, Remedy: &apiv1.Remedy{ExecutionId: x.Id, Call: reason.Ref}}
-				options = append(options, option{delayed, retry})
+				options = append(options, option{delayed, retry, line})
 			} else if repairCommand.MatchString(line) {
 				return nil, violated("wrong advice", "no remedy offers %q: %v", line, reason)
 			}
@@ -118,13 +124,21 @@ func (r *run) explain(ctx context.Context, id string) []*apiv1.WaitReason {
 	return why.GetReasons()
 }
 
-// tryRemedy runs a random truthful operation that "why" offers, even if its text does not recommend it.
+// tryRemedy runs a random truthful command that "why" prints, and may postpone others. Sometimes it instead runs any
+// operation of a remedy, as the console does.
 func (r *run) tryRemedy(ctx context.Context, x *execution) {
 	reasons := r.explain(ctx, x.Id)
-	_, err := r.advised(reasons)
-	r.fail(err)
-	for _, o := range r.shuffled(offered(reasons...)) {
-		if (o.action != giveError || r.operator == decisive) && r.apply(ctx, o) {
+	options, err := r.advised(reasons)
+	if r.fail(err); r.oneIn(3) {
+		options = offered(reasons...)
+	}
+	for _, o := range r.shuffled(options) {
+		if o.action == giveError && r.operator != decisive {
+			continue
+		}
+		if o.printed != "" && r.oneIn(4) {
+			r.postpone(ctx, o)
+		} else if r.apply(ctx, o) {
 			return
 		}
 	}

@@ -2,14 +2,19 @@ package forward
 
 import "slices"
 
-// request is the message that a step sends to the bank. The item is the id of a pay statement.
-type request struct{ Order, Item, Step, Key, CompensatedKey, Execution, Task, Ref string }
+// request is the message that a step sends to the bank. The item is the id of its statement.
+type request struct {
+	Order, Item, Step, Key, CompensatedKey, Execution, Task, Ref string
+	// Cents is the amount of a payment or a refund, and URL is the callback URL of a link.
+	Cents int
+	URL   string
+}
 
 func (q request) isRefund() bool {
 	return q.Step == "refund" || q.Step == "unbook" || q.Step == "unwire"
 }
 
-// response is the bank's reply. Error is empty or the kind of a fault.
+// response is the bank's reply. The receipt of a read is the price. Error is empty or the kind of a fault.
 type response struct {
 	Receipt int    `json:"receipt"`
 	Error   string `json:"error"`
@@ -35,6 +40,8 @@ type account struct {
 	blocks []func(request) bool
 	// refundKeys lists the idempotency keys of the accepted refunds.
 	refundKeys []string
+	// url is the callback URL, once a link has delivered it.
+	url string
 	// recovered ends all faults except declined payments, and acceptsAll ends those too.
 	recovered, acceptsAll bool
 }
@@ -46,6 +53,8 @@ func (a *account) answer(q request, n *node) (response, error) {
 	switch {
 	case slices.ContainsFunc(a.requests, func(o request) bool { return o.Key == q.Key && (o.Item != q.Item || o.Step != q.Step) }):
 		return response{Error: "blocked"}, violated("shared key", "%s of %s has the key %s of other work", q.Step, q.Item, q.Key)
+	case n.Op == "pay" && q.Cents != n.value:
+		return response{Error: "blocked"}, violated("wrong amount", "%s of %s has %d cents, want %d", q.Step, q.Item, q.Cents, n.value)
 	case slices.ContainsFunc(a.blocks, func(blocks func(request) bool) bool { return blocks(q) }):
 		return response{Error: "blocked"}, nil
 	case fault == "decline" && !q.isRefund():
@@ -55,6 +64,11 @@ func (a *account) answer(q request, n *node) (response, error) {
 		return response{Error: fault}, nil
 	case q.isRefund():
 		return response{Error: fault}, a.refund(q)
+	case n.Op == "read":
+		return response{n.value, fault}, nil
+	case n.Op == "link":
+		a.url = q.URL
+		return response{Error: fault}, nil
 	}
 	p, err := a.pay(q)
 	return response{p.receipt, fault}, err
@@ -67,6 +81,10 @@ func (a *account) faultOf(q request, n *node) string {
 		f = n.refundFault
 	case slices.ContainsFunc(a.declined, func(o request) bool { return o.Key == q.Key }):
 		return "decline"
+	case f.kind == "revoke":
+		if f.kind, ended = "lose", a.acceptsAll; a.paymentWithKey(q.Key) != nil {
+			f.kind = "decline"
+		}
 	case f.kind == "decline":
 		ended = a.acceptsAll
 	}

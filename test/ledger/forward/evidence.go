@@ -19,6 +19,10 @@ type evidence struct {
 	executions []*execution
 	// commands counts the commands that the cluster has accepted, or may have accepted.
 	commands map[command]int
+	// linkedAt is the time at which the partner first had the callback URL.
+	linkedAt time.Time
+	// answeredAt has the time at which the partner has answered each timed wait, also if the answer was refused.
+	answeredAt map[*node]time.Time
 	// tillCount is the final state of the scenario's entity.
 	tillCount int
 }
@@ -38,6 +42,14 @@ type execution struct {
 }
 
 func (x *execution) completed() bool { return x.Status == apiv1.Execution_COMPLETED }
+
+// round identifies a round of an execution.
+type round struct {
+	block   *node
+	attempt int
+}
+
+func (x *execution) round() round { return round{x.block, x.input.Attempt} }
 
 // isRefund reports whether the execution is the compensation of a child.
 func (x *execution) isRefund() bool { return x.Definition == "reverse" }
@@ -60,7 +72,7 @@ func (e *evidence) anyExecution(call *node, match func(*execution) bool) bool {
 	return slices.ContainsFunc(e.executions, func(x *execution) bool { return x.block.function() == call && !x.isRefund() && match(x) })
 }
 
-// statementOf returns the payment or the child that a task runs or compensates. It returns nil for other tasks.
+// statementOf returns the step or the child that a task runs or compensates. It returns nil for other tasks.
 func (e *evidence) statementOf(t *apiv1.Task) *node {
 	var in struct {
 		input
@@ -112,10 +124,12 @@ func (e *evidence) mayRaise(n *node) bool {
 		return true
 	case n.Op == "pay":
 		return slices.ContainsFunc(e.declined, func(q request) bool { return q.Item == n.ID })
+	case isTimedWait(n) && e.timedOutTruly(n):
+		return true
 	case is("child", "method")(n):
 		return e.canceled(n) || e.mayRaise(n.Body[0])
 	case is("loop", "dun")(n):
-		return e.mayRaise(n.Body[0].Body[0])
+		return n.Body[0].Op == "race" || e.mayRaise(n.Body[0].Body[0])
 	case is("catch", "detach")(n):
 		return false
 	}

@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"context"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -11,6 +12,8 @@ const (
 	maxDepth, maxNodes = 3, 10
 	// lasting is the number of requests of a fault that continues until the bank recovers.
 	lasting = math.MaxInt16
+	// never is the answerTick of a partner that does not answer.
+	never = math.MaxInt16
 	// One seed in dayRatio has an outage that outlasts all retries. Skipping through them takes seconds.
 	dayRatio = 200
 )
@@ -27,12 +30,16 @@ const (
 // scenario is the part of a run that the seed fixes. It is the same for all SDKs.
 type scenario struct {
 	seed uint64
-	kind string
+	// script is the name of a scripted case, and empty for a generated scenario.
+	script string
+	kind   string
 	// root is a child statement that represents the driver's start.
 	root     *node
 	nodes    map[string]*node
 	operator operatorKind
-	faulty   deployment
+	// routine, if set, is the only action of the operator in each tick of a scripted case.
+	routine func(*run, context.Context)
+	faulty  deployment
 	// startTick and deployTick are the ticks of the start and of the faulty deployment.
 	startTick, deployTick int
 }
@@ -48,9 +55,13 @@ func newGenerator(seed uint64) *generator {
 	return &generator{Rand: rand.New(rand.NewPCG(seed, 'f')), scenario: scenario{seed: seed, nodes: map[string]*node{}}}
 }
 
+// kinds lists the programs that successive seeds select. Its length is odd, so each program runs in both namespaces.
+var kinds = []string{"general", "batch", "dunning", "general", "rounds", "batch", "dunning", "saga", "children", "unclear",
+	"approval", "billing", "approval"}
+
 func generate(seed uint64) scenario {
 	g := newGenerator(seed)
-	g.kind = []string{"general", "batch", "dunning", "general", "rounds", "batch", "dunning", "saga", "children", "unclear"}[seed%10]
+	g.kind = kinds[seed%uint64(len(kinds))]
 	g.keyed, g.startTick = g.kind == "batch" || g.oneIn(2), pick(g.Rand, 0, 0, 0, failoverTick, killTick)
 	g.operator = pick(g.Rand, absent, careful, careful, decisive, decisive)
 	if seed%dayRatio == 10 {
@@ -60,7 +71,7 @@ func generate(seed uint64) scenario {
 	}
 	g.root = g.call(g.functionName(), g.program())
 	if g.kind != "unclear" && g.oneIn(4) {
-		g.faulty.Broken, g.deployTick = pick(g.Rand, g.root.find(is("pay", "wait", "continue"))...).ID, g.startTick+g.IntN(2)
+		g.faulty.Broken, g.deployTick = pick(g.Rand, g.root.find(is("pay", "read", "wait", "signal", "callback", "continue"))...).ID, g.startTick+g.IntN(2)
 	}
 	return g.scenario
 }
@@ -80,6 +91,12 @@ func (g *generator) program() *node {
 		return g.node("seq", g.refundable(), g.each(stuck, g.classicChild()))
 	case "unclear":
 		return g.unclear()
+	case "approval":
+		g.operator = pick(g.Rand, absent, careful, g.operator) // A decisive operator ends most orders before their timeouts.
+		return g.approval()
+	case "billing":
+		g.operator, g.startTick = pick(g.Rand, careful, careful, decisive), 0
+		return g.billing(pick(g.Rand, "once", "once", "wire"))
 	}
 	return g.node("seq", g.statement(0), g.node("wait"), g.statement(0), g.ending())
 }
@@ -88,7 +105,7 @@ func (g *generator) statement(depth int) *node {
 	if depth >= maxDepth || len(g.nodes) >= maxNodes {
 		return g.payment()
 	}
-	switch op := pick(g.Rand, "pay", "seq", "each", "catch", "race", "child", "child", "method", "detach", "refundable"); op {
+	switch op := pick(g.Rand, "pay", "seq", "each", "catch", "race", "child", "child", "method", "detach", "refundable", "priced"); op {
 	case "seq":
 		return g.node(op, g.statement(depth+1), g.node("sleep"), g.statement(depth+1))
 	case "each":
@@ -109,6 +126,8 @@ func (g *generator) statement(depth int) *node {
 		return g.node(op, g.node("seq", g.payment(), g.ending()))
 	case "refundable":
 		return g.refundable()
+	case "priced":
+		return g.priced(g.payment())
 	}
 	return g.payment()
 }
@@ -119,9 +138,14 @@ func (g *generator) batch() *node {
 	for range 2 + g.IntN(2) {
 		last := g.payment()
 		if g.oneIn(2) {
-			last.payFault = fault{"decline", pick(g.Rand, 1, lasting)}
+			last.payFault = pick(g.Rand, fault{"decline", 1}, fault{"decline", lasting}, fault{"revoke", lasting})
 		}
-		item := g.keyedChild(g.node("seq", g.statement(pick(g.Rand, maxDepth-1, maxDepth, maxDepth)), last))
+		var item *node
+		if g.oneIn(4) {
+			item = g.keyedChild(g.priced(last))
+		} else {
+			item = g.keyedChild(g.node("seq", g.statement(pick(g.Rand, maxDepth-1, maxDepth, maxDepth)), last))
+		}
 		item.Raise = g.oneIn(3)
 		items = append(items, g.node("catch", item))
 	}
@@ -155,10 +179,60 @@ func (g *generator) rounds() *node {
 	return g.node("seq", g.step("book", fault{}), g.node("wait"), first, next)
 }
 
+// billing charges an invoice in each of three rounds. The bank loses its responses, so each round needs an operator.
+func (g *generator) billing(step string) *node {
+	block := g.step(step, fault{"lose", lasting})
+	for range 2 {
+		block = g.node("seq", g.step(step, fault{"lose", lasting}), g.node("continue", block))
+	}
+	return block
+}
+
+// approval pays, and then waits for a callback, a signal or both. It catches no timeout, so a timeout refunds the order.
+func (g *generator) approval() *node {
+	blocks, waits := []*node{g.refundable()}, pick(g.Rand, "callback", "callback", "signal", "both")
+	answerTick := func() int { return pick(g.Rand, 0, failoverTick, killTick, killTick, killTick+1, never, never) }
+	if waits != "signal" {
+		f := fault{pick(g.Rand, "outage", "bug", "throttle", "lose"), pick(g.Rand, 0, 2, lasting, lasting)}
+		blocks = append(blocks, g.delegated(g.timedWait("callback", answerTick(), g.link(f))))
+	}
+	if waits != "callback" {
+		signal := g.timedWait("signal", answerTick())
+		if g.oneIn(3) {
+			signal = g.each(signal, g.payment())
+		}
+		blocks = append(blocks, signal)
+	}
+	return g.node("seq", append(blocks, g.priced(g.payment()))...)
+}
+
+func (g *generator) timedWait(op string, answerTick int, body ...*node) *node {
+	n := g.node(op, body...)
+	n.value, n.answerTick = g.value(), answerTick
+	return n
+}
+
+func (g *generator) link(f fault) *node {
+	n := g.node("link")
+	n.payFault = f
+	return n
+}
+
+// priced returns a block that reads the amount of a payment before it pays.
+func (g *generator) priced(payment *node) *node {
+	read := g.node("read")
+	read.value, read.payFault = payment.value, g.fault("outage", "bug", "throttle")
+	payment.Cents, payment.Price = 0, read.ID
+	return g.node("seq", read, payment)
+}
+
+// value returns a number for the newest statement. It differs from those of the other statements.
+func (g *generator) value() int { return 1000*len(g.nodes) + g.IntN(1000) }
+
 // unclear returns a program whose first deployment must stall.
 func (g *generator) unclear() *node {
 	g.faulty.Unclear = true
-	if g.seed%20 < 10 {
+	if g.oneIn(2) {
 		return g.node("seq", g.keyedChild(g.step("pay", fault{})), g.failure())
 	}
 	call := g.uncertainPayment()
@@ -210,6 +284,8 @@ func (g *generator) uncertainPayment() *node {
 
 func (g *generator) step(name string, f fault) *node {
 	n := g.node("pay")
+	n.value = g.value()
+	n.Cents = n.value
 	n.Name, n.payFault, n.refundFault = name, f, g.fault("outage", "bug", "lose", "decline", "decline")
 	return n
 }
@@ -240,9 +316,7 @@ func (g *generator) classicChild() *node {
 }
 
 func (g *generator) keyedChild(block *node) *node {
-	n := g.call(g.functionName(), block)
-	n.Key = n.ID
-	return n
+	return g.call(g.functionName(), block).withKey()
 }
 
 func (g *generator) functionName() string {

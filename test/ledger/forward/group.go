@@ -18,7 +18,7 @@ const (
 	tickTime                      = 4 * time.Second
 	// leaseTime is that of the interpreters.
 	leaseTime = 20 * time.Second
-	// outageTime is the time without a worker. It exceeds timeLimit.
+	// outageTime is the time without a worker. It exceeds timeLimit and waitTimeout.
 	outageTime = 12 * time.Hour
 	// recoveryTime exceeds the longest backoff, and dayTime the sum of all backoffs of a step.
 	recoveryTime, dayTime = 11 * time.Minute, 30 * time.Hour
@@ -47,7 +47,7 @@ type group struct {
 	hold atomic.Pointer[chan struct{}]
 }
 
-func runGroup(t *testing.T, config Config, index int, seeds []uint64) []*run {
+func runGroup(t *testing.T, config Config, index int, scenarios []scenario) []*run {
 	ctx, cancel := context.WithTimeout(t.Context(), groupTimeout)
 	defer cancel()
 	nodes := 1
@@ -58,10 +58,10 @@ func runGroup(t *testing.T, config Config, index int, seeds []uint64) []*run {
 	for _, name := range namespaceNames {
 		g.namespaces = append(g.namespaces, newNamespace(ctx, g, name))
 	}
-	// A single seed runs in every namespace, so that it repeats a failure in any of them.
-	for i := range max(len(seeds), len(g.namespaces)) {
+	// A single scenario runs in every namespace, so that it repeats a failure in any of them.
+	for i := range max(len(scenarios), len(g.namespaces)) {
 		n := g.namespaces[i%len(g.namespaces)]
-		r := newRun(n, strconv.Itoa(len(n.runs)), generate(seeds[i%len(seeds)]))
+		r := newRun(n, strconv.Itoa(len(n.runs)), scenarios[i%len(scenarios)])
 		g.runs, n.runs = append(g.runs, r), append(n.runs, r)
 	}
 	g.injectFaults(ctx, index%2 == 0)
@@ -87,6 +87,8 @@ func (g *group) injectFaults(ctx context.Context, eager bool) {
 			g.forceSkip(ctx, leaseTime) // The old leader may have leased tasks that no worker has received.
 		case tick == killTick:
 			g.crashDuring(ctx, act, "worker kill", g.killWorkers)
+			g.forceSkip(ctx, waitTimeout/4)
+			g.each(func(r *run) { r.answerWaits(ctx, tick) })
 			g.forceSkip(ctx, outageTime)
 			g.startWorkers(!eager)
 		default:
@@ -140,6 +142,7 @@ func (g *group) followAdvice(ctx context.Context, pause time.Duration) {
 		g.observe(ctx)
 		var busy atomic.Bool
 		g.each(func(r *run) {
+			r.answerWaits(ctx, ticks)
 			if r.attended && (r.followAdvice(ctx) || pause > 0 && r.isOpen()) {
 				busy.Store(true)
 			}

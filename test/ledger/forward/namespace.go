@@ -110,7 +110,7 @@ func (n *namespace) serve(ctx context.Context, w http.ResponseWriter, req *http.
 
 // probe starts an execution, and waits until its step has reached the bank.
 func (n *namespace) probe(ctx context.Context) (id string) {
-	in := encode(input{probeOrder, &node{Op: "pay", ID: "p", Name: "pay"}, map[string]int{}, 0})
+	in := encode(input{probeOrder, &node{Op: "pay", ID: "p", Name: "pay", Cents: 1}, map[string]int{}, 0})
 	testwait.NoError(n.group.t, "the registration of the functions", func() error {
 		started, err := n.client.Executions().Start(ctx, &apiv1.StartExecutionRequest{Name: "plain", Input: in})
 		id = started.GetExecutionId()

@@ -7,17 +7,26 @@ import (
 	"slices"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/test/ledger/expected"
 )
 
-// violated returns an error that starts with the name of a rule. Planted bugs refer to these names.
-func violated(rule, format string, args ...any) error {
-	return fmt.Errorf("%s: %s", rule, fmt.Sprintf(format, args...))
+var violated = expected.Violated
+
+// explained is a violation with the feature of the scenario that has led to it. Expected failures refer to that feature.
+type explained struct {
+	error
+	feature string
 }
+
+func (e explained) Unwrap() error { return e.error }
 
 // check returns the first violation of a finished scenario. The bank reports duplicates as they occur.
 func (e *evidence) check() (err error) {
 	if x := last(e.executions, func(x *execution) bool { return x.Ended == nil }); x != nil {
 		return violated("no progress", "%s is still open", x.Id)
+	}
+	for _, n := range e.root.find(isTimedWait) {
+		err = cmp.Or(err, e.checkTimeout(n))
 	}
 	for _, p := range e.payments {
 		err = cmp.Or(err, e.checkRefund(p), e.checkListing(p))
@@ -59,6 +68,10 @@ func (e *evidence) checkResults(n *node, results map[string]int, x *execution) (
 	case n.Op == "wait":
 		if want := slices.Index(e.root.find(is("wait")), n) + 1; got != want {
 			return violated("lost message", "%s has received the ticket %d, want %d", n.ID, got, want)
+		}
+	case isTimedWait(n):
+		if got != n.value || e.answeredAt[n].IsZero() {
+			return violated("lost message", "%s has received %d, which the partner has not sent", n.ID, got)
 		}
 	case n.Op == "detach":
 		if !e.anyExecution(n, func(*execution) bool { return true }) {
@@ -141,7 +154,7 @@ func (e *evidence) leftNothing(x *execution) bool {
 	}
 	return !slices.ContainsFunc(x.tasks, func(t *apiv1.Task) bool {
 		n := e.statementOf(t)
-		if n == nil || t.Compensation || n.declaresRefund() && !e.did("give up", n.ID) {
+		if n == nil || n.Op == "read" || t.Compensation || n.declaresRefund() && !e.did("give up", n.ID) {
 			return false
 		}
 		q := last(e.requests, func(q request) bool { return q.Task == t.Id })
@@ -149,11 +162,19 @@ func (e *evidence) leftNothing(x *execution) bool {
 	})
 }
 
-func (e *evidence) checkReplaced(old *execution) error {
-	if !e.anyExecution(old.block.function(), func(x *execution) bool { return x != old && !x.Created.AsTime().Before(old.Created.AsTime()) }) {
-		return violated("missing work", "%s has left nothing, but the next batch has not replaced it", old.Id)
+// checkReplaced requires a later execution for each of these children. It prefers to report a child without a read.
+func (e *evidence) checkReplaced(children ...*execution) (err error) {
+	for _, old := range children {
+		if e.anyExecution(old.block.function(), func(x *execution) bool { return x != old && !x.Created.AsTime().Before(old.Created.AsTime()) }) {
+			continue
+		}
+		err = violated("missing work", "%s has left nothing, but the next batch has not replaced it", old.Id)
+		if !slices.ContainsFunc(old.tasks, func(t *apiv1.Task) bool { n := e.statementOf(t); return n != nil && n.Op == "read" }) {
+			return err
+		}
+		err = explained{err, "keyed child with a read"}
 	}
-	return nil
+	return err
 }
 
 // checkHistory compares two successive observations of an execution.
@@ -163,7 +184,7 @@ func checkHistory(old, now *execution) error {
 		return nil
 	case old.Ended != nil && (now.Ended == nil || old.completed() != now.completed() || len(old.tasks) != len(now.tasks)):
 		return violated("rewritten history", "%s had ended as %s, and has run again", old.Id, old.Status)
-	case old.block != now.block || old.input.Attempt != now.input.Attempt: // A new round starts with an empty history.
+	case old.round() != now.round(): // A new round starts with an empty history.
 		return nil
 	}
 	for _, t := range old.tasks {

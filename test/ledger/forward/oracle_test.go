@@ -2,8 +2,10 @@ package forward
 
 import (
 	"cmp"
+	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -27,7 +29,7 @@ func newOrder() *order {
 }
 
 func (o *order) send(step, key string) *order {
-	_, err := o.answer(request{Item: "p0", Step: step, Key: key, CompensatedKey: "a", Execution: "root", Task: "task"}, o.nodes["p0"])
+	_, err := o.answer(request{Item: "p0", Step: step, Key: key, CompensatedKey: "a", Execution: "root", Task: "task", Cents: o.nodes["p0"].Cents}, o.nodes["p0"])
 	o.err = cmp.Or(o.err, err)
 	return o
 }
@@ -54,6 +56,9 @@ func TestOracleReportsEachViolation(t *testing.T) {
 		{"refund after cancel", "", func(o *order) { o.stop("cancel").send("unbook", "b").send("unbook", "b") }},
 		{"listed effect", "", func(o *order) { o.stop("terminate").x.listsEffects = true }},
 		{"second payment", "duplicate payment", func(o *order) { o.send("book", "b") }},
+		{"changed amount", "wrong amount", func(o *order) { o.nodes["p0"].Cents++; o.send("book", "a") }},
+		{"partial refund", "wrong amount", func(o *order) { o.nodes["p0"].Cents--; o.stop("cancel").send("unbook", "b") }},
+		{"invented answer", "lost message", func(o *order) { o.nodes["w2"].Op = "signal" }},
 		{"second refund", "duplicate refund", func(o *order) { o.stop("cancel").send("unbook", "b").send("unbook", "c") }},
 		{"refund with the payment's key", "shared key", func(o *order) { o.send("unbook", "a") }},
 		{"refund after success", "refund without a decision", func(o *order) { o.send("unbook", "b") }},
@@ -78,6 +83,43 @@ func TestOracleReportsEachViolation(t *testing.T) {
 			o := newOrder()
 			c.change(o)
 			wantRule(t, cmp.Or(o.err, o.check()), c.want)
+		})
+	}
+}
+
+func TestOnlyATrueTimeoutAllowsARefund(t *testing.T) {
+	const minute, none = time.Minute, time.Duration(-1)
+	start := time.Unix(1<<30, 0)
+	at := func(d time.Duration) (when time.Time) {
+		if d != none {
+			when = start.Add(d)
+		}
+		return when
+	}
+	for _, c := range []struct {
+		name, op, want, feature string
+		linked, answered, ended time.Duration
+	}{
+		{"no signal", "signal", "", "", none, none, waitTimeout},
+		{"late answer", "callback", "", "", minute, waitTimeout + minute, waitTimeout},
+		{"early timeout", "signal", "false timeout", "", none, none, minute},
+		{"signal in time", "signal", "false timeout", "", none, minute, waitTimeout},
+		{"answer in time", "callback", "false timeout", "", minute, minute, waitTimeout},
+		{"no URL", "callback", "false timeout", "late callback URL", none, none, waitTimeout},
+		{"late URL", "callback", "false timeout", "late callback URL", waitTimeout - minute, none, waitTimeout},
+		{"extended timeout", "callback", "", "", time.Hour, none, time.Hour + waitTimeout},
+		{"answer within an extended timeout", "callback", "false timeout", "", time.Hour, time.Hour + minute, time.Hour + waitTimeout},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			o := newOrder().send("unbook", "b")
+			o.nodes["w2"].Op, o.x.Status = c.op, apiv1.Execution_FAILED
+			o.linkedAt, o.answeredAt = at(c.linked), map[*node]time.Time{o.nodes["w2"]: at(c.answered)}
+			o.x.tasks = append(o.x.tasks, &apiv1.Task{Ref: c.op, Status: apiv1.Task_TIMED_OUT, Scheduled: timestamppb.New(start), Ended: timestamppb.New(at(c.ended))})
+			err := o.check()
+			wantRule(t, err, c.want)
+			if got, _ := errors.AsType[explained](err); got.feature != c.feature {
+				t.Errorf("got the feature %q, want %q", got.feature, c.feature)
+			}
 		})
 	}
 }

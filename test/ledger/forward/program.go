@@ -20,12 +20,19 @@ type node struct {
 	Undo  bool    `json:"undo,omitempty"`
 	Limit int     `json:"limit,omitempty"`
 	Body  []*node `json:"body,omitempty"`
+	// A payment has either Cents, or the id of the read that returns its amount.
+	Cents int    `json:"cents,omitempty"`
+	Price string `json:"price,omitempty"`
 
 	parent                *node
 	payFault, refundFault fault
+	// value is the right amount of a payment, or the right result of a read, a callback or a signal.
+	value int
+	// answerTick is the first tick in which the partner answers a callback or sends a signal.
+	answerTick int
 }
 
-// fault describes how the bank fails the first requests for a payment or a refund.
+// fault describes how the bank fails the first requests of a step or its refund.
 type fault struct {
 	kind     string
 	requests int
@@ -72,16 +79,30 @@ func (n *node) function() *node { return n.parent.enclosing(is("child", "method"
 // isFlat reports whether the block of a child starts no further execution.
 func (n *node) isFlat() bool { return n.Body[0].find(is("child", "method", "detach")) == nil }
 
+// withKey makes n a keyed call, and returns it.
+func (n *node) withKey() *node {
+	n.Key = n.ID
+	return n
+}
+
 func (n *node) declaresRefund() bool { return n.Name == "book" || n.Name == "wire" }
+
+// isStep matches the statements that call the bank.
+var isStep = is("pay", "read", "link")
+
+// isTimedWait matches the statements that wait for the partner.
+var isTimedWait = is("callback", "signal")
 
 func is(ops ...string) func(*node) bool {
 	return func(n *node) bool { return slices.Contains(ops, n.Op) }
 }
 
 func (n *node) format(depth int) string {
-	text := strings.Repeat("  ", depth) + encode(node{Op: n.Op, ID: n.ID, Name: n.Name, Key: n.Key, Raise: n.Raise, Undo: n.Undo, Limit: n.Limit})
-	if n.Op == "pay" {
-		text += fmt.Sprintf(" payment %v, refund %v", n.payFault, n.refundFault)
+	text := strings.Repeat("  ", depth) + encode(node{Op: n.Op, ID: n.ID, Name: n.Name, Key: n.Key, Raise: n.Raise, Undo: n.Undo, Limit: n.Limit, Price: n.Price})
+	if isStep(n) {
+		text += fmt.Sprintf(" value %d, fault %v, refund %v", n.value, n.payFault, n.refundFault)
+	} else if isTimedWait(n) {
+		text += fmt.Sprintf(" answered from tick %d", n.answerTick)
 	}
 	for _, child := range n.Body {
 		text += "\n" + child.format(depth+1)

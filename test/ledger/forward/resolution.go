@@ -3,7 +3,6 @@ package forward
 import (
 	"context"
 	"slices"
-	"strings"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
@@ -16,32 +15,42 @@ type resolution struct {
 	task      *apiv1.Task
 	taskID    string
 	statement *node
+	// round is the round of task.
+	round round
 }
 
 // apply runs an operation unless it would contradict the ledger. It reports whether it has sent a command.
 func (r *run) apply(ctx context.Context, o option) bool {
-	c := resolution{option: o, x: r.read(ctx, o.Remedy.ExecutionId), taskID: o.TaskId}
+	c, ok := r.identify(ctx, o)
+	return ok && r.carryOut(ctx, c)
+}
+
+// identify looks up the call of an operation. It returns false if the execution has moved on.
+func (r *run) identify(ctx context.Context, o option) (c resolution, ok bool) {
+	c = resolution{option: o, x: r.read(ctx, o.Remedy.ExecutionId), taskID: o.TaskId}
+	if c.x == nil || o.action == retry || o.action == happened || o.action == notHappened {
+		return c, c.x != nil
+	}
+	c.task, c.round = c.x.task(c.taskID), c.x.round()
+	c.statement = r.statementOf(c.task)
+	return c, c.statement != nil && c.task.Ended == nil
+}
+
+// carryOut is like apply. It consults the ledger, but does not check that the call is still open.
+func (r *run) carryOut(ctx context.Context, c resolution) bool {
 	switch {
-	case c.x == nil:
-		return false
-	case o.action == retry:
-		if r.try(ctx, "retry", c.x) && o.Remedy.Call == "" {
+	case c.action == retry:
+		if r.resolve(ctx, c, nil) && c.Remedy.Call == "" {
 			r.covered["stalled code"] = true
 		}
 		return true
-	case o.action == happened || o.action == notHappened:
+	case c.action == happened || c.action == notHappened:
 		return r.recordOutcome(ctx, c)
-	}
-	c.task = c.x.task(c.taskID)
-	if c.statement = r.statementOf(c.task); c.statement == nil || c.task.Ended != nil { // The execution has moved on.
-		return false
-	}
-	switch {
-	case o.action == giveError:
+	case c.action == giveError:
 		return r.failCall(ctx, c)
-	case o.action == again:
+	case c.action == again:
 		return r.runAgain(ctx, c)
-	case o.action == newWork:
+	case c.action == newWork:
 		if r.hasValidPayment(c.statement) {
 			return false
 		}
@@ -51,6 +60,11 @@ func (r *run) apply(ctx context.Context, o option) bool {
 		return r.refundManually(ctx, c)
 	case c.statement.Op == "pay":
 		return r.payManually(ctx, c)
+	case c.statement.Op == "link" && r.url == "": // Only the step can obtain the URL.
+		return false
+	case isStep(c.statement):
+		r.resolve(ctx, c, object{"receipt": c.statement.value})
+		return true
 	}
 	return r.finishChildManually(ctx, c)
 }
@@ -79,7 +93,9 @@ func (r *run) recordOutcome(ctx context.Context, c resolution) bool {
 	paid, belongs := r.paymentWithKey(key) != nil, func(q request) bool { return q.Key == key && q.Ref == call.Ref }
 	if (request{Step: call.Name}).isRefund() {
 		paid = slices.Contains(r.refundKeys, key)
-	} else if !slices.Contains([]string{"pay", "book", "wire", "once", "inline"}, call.Name) {
+	} else if call.Name == "link" {
+		paid = r.url != ""
+	} else if !slices.Contains([]string{"read", "pay", "book", "wire", "once", "inline"}, call.Name) {
 		child := last(r.executions, func(x *execution) bool {
 			return x.ParentTaskId == call.TaskId || x.Id == c.x.childOf(c.x.task(call.TaskId))
 		})
@@ -104,7 +120,7 @@ func (r *run) recordOutcome(ctx context.Context, c resolution) bool {
 }
 
 func (r *run) failCall(ctx context.Context, c resolution) bool {
-	if r.recovered && c.statement.Op == "pay" { // After the faults, every step must be able to succeed.
+	if r.recovered && isStep(c.statement) { // After the faults, every step must be able to succeed.
 		return false
 	}
 	switch {
@@ -125,9 +141,7 @@ func (r *run) runAgain(ctx context.Context, c resolution) bool {
 			return false
 		}
 	}
-	if r.resolve(ctx, c, nil) && !c.isRefund() {
-		r.commands[command{"again", c.statement.ID}]++
-	}
+	r.resolve(ctx, c, nil)
 	return true
 }
 
@@ -172,7 +186,7 @@ func (r *run) finishChildManually(ctx context.Context, c resolution) bool {
 		return true
 	}
 	// The operator cannot run a method manually, and does not compete with another execution of a batch.
-	if n.Op != "child" && !c.isRepeat() || len(r.roots) > 1 || n.Body[0].find(func(n *node) bool { return !is("seq", "each", "sleep", "pay")(n) }) != nil {
+	if n.Op != "child" && !c.isRepeat() || len(r.roots) > 1 || n.Body[0].find(func(n *node) bool { return !is("seq", "each", "sleep", "read", "pay")(n) }) != nil {
 		return false
 	}
 	var payments []request
@@ -197,39 +211,4 @@ func (r *run) finishChildManually(ctx context.Context, c resolution) bool {
 		}
 	}
 	return true
-}
-
-var parkedActions = map[action]apiv1.ResolveParkedRequest_Action{
-	again: apiv1.ResolveParkedRequest_RESUME, giveError: apiv1.ResolveParkedRequest_FAIL, giveResult: apiv1.ResolveParkedRequest_COMPLETE,
-}
-
-// resolve sends "execution resolve", or sometimes "task parked". It reports whether the command was applied.
-func (r *run) resolve(ctx context.Context, c resolution, result object) (applied bool) {
-	q := &apiv1.ResolveCallRequest{ExecutionId: c.x.Id, Call: c.Remedy.Call, Action: c.action}
-	if result != nil {
-		q.Result = encode(result)
-	}
-	target := c.x.Id + " " + q.Call + " " + q.Result
-	// A timer can start the next round at any time, and the reference name then identifies another call.
-	racing := r.root.find(is("race")) != nil && r.root.find(is("continue", "dun")) != nil
-	if racing || !r.recovered && r.oneIn(2) {
-		q.Call = c.taskID
-	}
-	if a, ok := parkedActions[c.action]; ok && c.task.Parked && !racing && !r.recovered && r.oneIn(2) {
-		resp, err := r.namespace.client.Tasks().ResolveParked(ctx, &apiv1.ResolveParkedRequest{Action: a, ExecutionId: c.x.Id, Ref: c.task.Ref, Result: q.Result})
-		applied = (err != nil || resp.Count > 0) && r.accepted("parked "+strings.ToLower(a.String()), target, err)
-	} else {
-		_, err := r.api.Resolve(ctx, q)
-		applied = r.accepted("resolve "+flagOf(c.action), target, err)
-	}
-	switch {
-	case !applied || c.task == nil:
-	case c.isRefund():
-		r.covered["resolved refund"] = true
-	case c.isRepeat():
-		r.covered["resolved repeat"] = true
-	case c.x.childOf(c.task) != "":
-		r.covered["resolved child"] = true
-	}
-	return applied
 }

@@ -4,15 +4,18 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/test/ledger/expected"
 )
 
 // maxBatches limits the executions of a batch during the faults. One more follows after them.
@@ -43,6 +46,8 @@ type run struct {
 	held bool
 	// followed counts how often the operator has followed each piece of advice after the faults.
 	followed map[string]int
+	// postponed has the advice that the operator will follow late, or for a second time.
+	postponed []func(context.Context)
 	// replaceable lists the keyed children that the last execution of a batch must replace.
 	replaceable []*execution
 	covered     map[string]bool
@@ -51,7 +56,7 @@ type run struct {
 }
 
 func newRun(n *namespace, order string, s scenario) *run {
-	return &run{namespace: n, api: n.client.Executions(), order: order, evidence: evidence{scenario: s, commands: map[command]int{}},
+	return &run{namespace: n, api: n.client.Executions(), order: order, evidence: evidence{scenario: s, commands: map[command]int{}, answeredAt: map[*node]time.Time{}},
 		random: rand.New(rand.NewPCG(s.seed, 'o')), attended: s.operator != absent, followed: map[string]int{}, covered: map[string]bool{}}
 }
 
@@ -72,7 +77,15 @@ func (r *run) tick(ctx context.Context, tick int) {
 	if r.err == nil && !r.oneIn(3) {
 		r.sendTicket(ctx)
 	}
-	if r.err == nil && r.attended {
+	if r.err == nil && tick != killTick { // In that tick, the partner waits until the worker is gone.
+		r.answerWaits(ctx, tick)
+	}
+	if r.err == nil && r.routine != nil {
+		r.routine(r, ctx)
+	} else if r.err == nil && r.attended {
+		if r.oneIn(2) {
+			r.runPostponed(ctx)
+		}
 		r.operate(ctx, pick(r.random, r.executions...).Id)
 	}
 }
@@ -106,7 +119,13 @@ func (r *run) serve(ctx context.Context, q request, held bool) response {
 		r.operate(ctx, q.Execution)
 	}
 	reply, err := r.answer(q, r.nodes[q.Item])
-	r.logf("bank: %s %s, task %s, key %s, compensated key %q: %+v", q.Ref, q.Item, q.Task, q.Key, q.CompensatedKey, reply)
+	if r.url != "" && r.linkedAt.IsZero() {
+		r.linkedAt = r.now(ctx)
+	}
+	if r.nodes[q.Item].Op == "link" && (r.recovered || r.nodes[q.Item].parent.answerTick == 0) && !held {
+		r.answerWait(ctx, r.nodes[q.Item].parent, ticks)
+	}
+	r.logf("bank: %s %s, %d cents, task %s, key %s, compensated key %q: %+v", q.Ref, q.Item, q.Cents, q.Task, q.Key, q.CompensatedKey, reply)
 	r.covered["bank "+cmp.Or(reply.Error, q.Step)] = true
 	r.fail(err)
 	return reply
@@ -114,6 +133,7 @@ func (r *run) serve(ctx context.Context, q request, held bool) response {
 
 // endFaults deploys correct code, lets the bank recover, and sends the remaining signals.
 func (r *run) endFaults(ctx context.Context) {
+	r.runPostponed(ctx)
 	r.logf("the faults end")
 	r.recovered = r.kind != "day"
 	r.fail(r.namespace.deploy(r.order, deployment{}))
@@ -185,11 +205,10 @@ func (r *run) finish(ctx context.Context) {
 	r.fail(err)
 	r.tillCount, r.covered["method"] = state.Count, state.Count > 0
 	r.fail(r.check())
+	r.coverWaits()
 	if r.execution(r.roots[len(r.roots)-1]).completed() { // Otherwise the funding has failed, and no item was called.
-		for _, x := range r.replaceable {
-			r.covered["replaced child"] = true
-			r.fail(r.checkReplaced(x))
-		}
+		r.fail(r.checkReplaced(r.replaceable...))
+		r.covered["replaced child"] = r.err == nil && r.replaceable != nil
 	}
 }
 
@@ -223,9 +242,17 @@ func (r *run) logf(format string, args ...any) {
 	r.history = append(r.history, fmt.Sprintf(format, args...))
 }
 
+func (r *run) outcome() expected.Outcome {
+	o := expected.Outcome{Script: r.script, Seed: r.seed, Err: r.err, Report: r.report()}
+	if e, ok := errors.AsType[explained](r.err); ok {
+		o.Features = []string{e.feature}
+	}
+	return o
+}
+
 func (r *run) report() string {
-	lines := append([]string{fmt.Sprintf("seed %d in the namespace %s: %v\n%s, %s operator, deployment %+v at tick %d",
-		r.seed, r.namespace.name, r.err, r.kind, r.operator, r.faulty, r.deployTick), r.root.format(0)}, r.history...)
+	lines := append([]string{fmt.Sprintf("namespace %s, %s, %s operator, deployment %+v at tick %d",
+		r.namespace.name, r.kind, r.operator, r.faulty, r.deployTick), r.root.format(0)}, r.history...)
 	for _, x := range r.executions {
 		lines = append(lines, fmt.Sprintf("%s %s(%s) %s %q %s %v", x.Id, x.Definition, x.block.ID, x.Status, x.Reason, x.Output, x.UncertainCalls))
 		for _, t := range x.tasks {

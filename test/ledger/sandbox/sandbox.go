@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/internal/testlog"
+	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
@@ -53,7 +54,8 @@ func Start(t *testing.T, binary string, nodes int) (s Sandbox, client *pawl.Clie
 func (s Sandbox) Shell(ctx context.Context, line string) (output string, exitCode int, err error) {
 	cmd := exec.CommandContext(ctx, "sh", "-c", line)
 	// The empty home directory hides the developer's CLI contexts.
-	cmd.Env = []string{"PATH=" + s.binDir, "HOME=" + s.binDir, "PAWL_ADDR=" + s.Addr}
+	cmd.Env = []string{"PATH=" + s.binDir, "HOME=" + s.binDir, "PAWL_ADDR=" + s.Addr, "PAWL_TIMEOUT=" + testwait.Timeout.String()}
+	cmd.Env = append(cmd.Env, "GOGC=off", "GOMAXPROCS=1") // A short command then needs 40% less CPU time.
 	cmd.WaitDelay = time.Second
 	text, err := cmd.CombinedOutput()
 	if cmd.ProcessState != nil && cmd.ProcessState.Exited() {

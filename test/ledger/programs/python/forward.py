@@ -21,11 +21,12 @@ Json = dict[str, Any]
 FINISHED, ABANDONED = 1, -1
 MAX_ATTEMPTS = 3
 RACE_SECONDS = 10
+WAIT_SECONDS = 20 * 60
 
 
-def call_bank(step: str, order: str, item: str) -> Json:
+def call_bank(step: str, **fields: Any) -> Json:
     attempt = pawl.attempt()
-    request = {"step": step, "order": order, "item": item, "execution": attempt.execution_id, "task": attempt.task_id}
+    request = {**fields, "step": step, "execution": attempt.execution_id, "task": attempt.task_id}
     request.update(ref=attempt.ref, key=attempt.idempotency_key, compensatedKey=attempt.compensated_key)
     with contextlib.closing(http.client.HTTPConnection(os.environ["LEDGER_BANK"])) as connection:
         connection.request("POST", "/", json.dumps(request).encode())
@@ -45,12 +46,18 @@ def call_bank(step: str, order: str, item: str) -> Json:
 
 
 def bank_step(name: str, **options: Any) -> Any:
-    def call(order: str, item: str) -> Json:
-        return call_bank(name, order, item)
+    def call(order: str, item: str, cents: int) -> Json:
+        return call_bank(name, order=order, item=item, cents=cents)
 
     return pawl.step(name=name, **options)(call)
 
 
+@pawl.step
+def link(order: str, item: str, handle: pawl.Callback) -> Json:
+    return call_bank("link", order=order, item=item, url=handle.url())
+
+
+READ = bank_step("read", strict=False)
 REFUND = bank_step("refund")
 STEPS = {
     "pay": bank_step("pay"),
@@ -103,9 +110,8 @@ class Scope:
                 await self.delegate(node)
             case "loop" | "dun":
                 await self.repeat(node["op"], node["body"][0])
-            case "wait":
-                ticket = pawl.Signal("ticket", int)
-                self.results[node["id"]] = ticket.wait() if self.api is pawl else await ticket.wait_async()
+            case "wait" | "signal" | "callback" | "read":
+                self.results[node["id"]] = await self.receive(node)
             case "sleep":
                 await resolve(self.api.sleep(1))
             case "reject":
@@ -113,6 +119,17 @@ class Scope:
             case _:
                 await self.control(node, node["body"])
         return FINISHED
+
+    async def receive(self, node: Json) -> Any:
+        if node["op"] == "read":
+            return (await resolve(READ(self.order, node["id"], 0)))["receipt"]
+        if node["op"] == "callback":
+            answer = pawl.callback(timeout=WAIT_SECONDS)
+            await resolve(link(self.order, node["body"][0]["id"], answer.handle))
+            return (answer.result() if self.api is pawl else await answer)["receipt"]
+        name, timeout = ("ticket", None) if node["op"] == "wait" else ("signal", WAIT_SECONDS)
+        signal = pawl.Signal(name, int)
+        return signal.wait(timeout=timeout) if self.api is pawl else await signal.wait_async(timeout=timeout)
 
     async def control(self, node: Json, body: list[Json]) -> None:
         branch = (lambda block: run_blocking(self.eval(block))) if self.api is pawl else self.eval
@@ -146,7 +163,7 @@ class Scope:
         raise pawl.Terminal("no attempt has succeeded")
 
     async def pay(self, node: Json) -> None:
-        transfer = {"order": self.order, "item": node["id"]}
+        transfer = {"order": self.order, "item": node["id"], "cents": node.get("cents") or self.results[node["price"]]}
         if node.get("undo"):
             pawl.compensate(REFUND, **transfer)
         step = with_options(STEPS[node["name"]], node, key=None if self.deployment["unclear"] else node.get("key"))
@@ -165,7 +182,7 @@ class Scope:
             return
         self.results.update((await resolve(target(self.order, program, {}, 0)))["results"])
         if key and self.deployment["unclear"]:
-            pawl.compensate(REFUND, self.order, program["id"])
+            pawl.compensate(REFUND, self.order, program["id"], program["cents"])
 
 
 def blocking(order: str, program: Json, results: dict[str, int], attempt: int) -> Any:
@@ -186,7 +203,7 @@ FUNCTIONS = {
 
 @pawl.durable
 def reverse(order: str, program: Json, results: dict[str, int], attempt: int) -> Any:
-    return REFUND(order, program["id"])
+    return REFUND(order, program["id"], program["cents"])
 
 
 @pawl.entity(rules="0.6")

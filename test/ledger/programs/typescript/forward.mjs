@@ -7,13 +7,14 @@ import * as pawl from '../../../../sdk/typescript/dist/esm/index.js'
 
 /**
  * @typedef {{ op: string, id: string, name?: string, key?: string, raise?: boolean, undo?: boolean, limit?: number,
- *   body?: Statement[] }} Statement
+ *   cents?: number, price?: string, body?: Statement[] }} Statement
  * @typedef {{ order: string, program: Statement, results: Record<string, number>, attempt: number }} Input
  * @typedef {Input & { broken: string, unclear: boolean }} Scope
  */
 
 const [finished, abandoned] = [1, -1]
 const maxAttempts = 3
+const timeout = '20m'
 
 /** A result that cannot be encoded. */
 const circular = {}
@@ -39,6 +40,10 @@ async function callBank(step, transfer) {
 const bankStep = (step, options = {}) => pawl.step(step, options, (transfer) => callBank(step, transfer))
 
 const refund = bankStep('refund')
+const read = bankStep('read', { strict: false })
+const link = pawl.step('link', async ({ handle, ...to }) =>
+  callBank('link', { ...to, url: await pawl.callbackUrl(handle) }),
+)
 const steps = {
   pay: bankStep('pay'),
   book: bankStep('book', { compensation: bankStep('unbook') }),
@@ -79,6 +84,14 @@ async function evaluate(scope, node) {
     case 'wait':
       results[node.id] = await pawl.signal('ticket').wait()
       return
+    case 'signal':
+      results[node.id] = await pawl.signal('signal').wait({ timeout })
+      return
+    case 'callback':
+      return callback(scope, node)
+    case 'read':
+      results[node.id] = (await read({ order, item: node.id })).receipt
+      return
     case 'sleep':
       return pawl.sleep('1s')
     case 'continue':
@@ -87,6 +100,13 @@ async function evaluate(scope, node) {
       throw new pawl.Terminal('rejected')
   }
   throw new Error(`cannot execute ${node.op}`)
+}
+
+/** @type {(scope: Scope, node: Statement) => Promise<void>} */
+async function callback({ order, results }, node) {
+  const answer = pawl.callback({ timeout })
+  await link({ order, item: node.body[0].id, handle: answer.handle })
+  results[node.id] = (await answer).receipt
 }
 
 /** @type {(scope: Scope, op: string, block: Statement) => Promise<void>} */
@@ -106,7 +126,7 @@ const callOptions = (node, key) => ({ ...(key && { key }), ...(node.raise && { o
 
 /** @type {(scope: Scope, node: Statement) => Promise<void>} */
 async function pay({ order, results, unclear }, node) {
-  const transfer = { order, item: node.id }
+  const transfer = { order, item: node.id, cents: node.cents ?? results[node.price] }
   if (node.undo) pawl.compensate(refund, transfer)
   const step = steps[node.name].options(callOptions(node, unclear ? undefined : node.key))
   const call = node.name === 'inline' ? step(() => callBank(node.name, transfer), transfer) : step(transfer)
@@ -120,7 +140,7 @@ async function delegate({ order, results, unclear }, node) {
   const input = { order, program: node.body[0], results: {}, attempt: 0 }
   if (node.op === 'detach') return target.detach(input)
   Object.assign(results, (await target(input)).results)
-  if (node.key && unclear) pawl.compensate(refund, { order, item: input.program.id })
+  if (node.key && unclear) pawl.compensate(refund, { order, item: input.program.id, cents: input.program.cents })
 }
 
 /** @type {(input: Input) => Promise<object>} */
@@ -143,7 +163,9 @@ const functions = {
   timed: pawl.durableFn('timed', { timeLimit: '1h' }, interpret),
   classic: pawl.fn('classic', { strict: true }, interpret),
 }
-const reverse = pawl.durableFn('reverse', async ({ order, program }) => refund({ order, item: program.id }))
+const reverse = pawl.durableFn('reverse', async ({ order, program }) =>
+  refund({ order, item: program.id, cents: program.cents }),
+)
 const till = pawl.entity('Till', { count: 0 }, { spend }, { rules: '0.6' })
 
 const eagerReplay = process.env.LEDGER_EAGER === 'true'

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -17,13 +18,14 @@ const (
 	finished, abandoned = 1, -1
 	maxAttempts         = 3
 	raceTime            = 10 * time.Second
+	waitTimeout         = 20 * time.Minute
 )
 
 type node struct {
-	Op, ID, Name, Key string
-	Raise, Undo       bool
-	Limit             int
-	Body              []*node
+	Op, ID, Name, Key, Price string
+	Raise, Undo              bool
+	Limit, Cents             int
+	Body                     []*node
 }
 
 type input struct {
@@ -84,6 +86,14 @@ func (s *scope) eval(n *node) (err error) {
 		return s.repeat(n)
 	case "wait":
 		s.Results[n.ID], err = pawl.NewSignal[int]("ticket").Wait(s.c)
+	case "signal":
+		s.Results[n.ID], err = pawl.NewSignal[int]("signal").Wait(s.c, pawl.Timeout(waitTimeout))
+	case "callback":
+		return s.callback(n)
+	case "read":
+		var price receipt
+		price, err = read.Call(s.c, transfer{Order: s.Order, Item: n.ID})
+		s.Results[n.ID] = int(price.Number)
 	case "sleep":
 		return pawl.Sleep(s.c, time.Second)
 	case "continue":
@@ -93,6 +103,21 @@ func (s *scope) eval(n *node) (err error) {
 	default:
 		return fmt.Errorf("cannot execute %s", n.Op)
 	}
+	return err
+}
+
+func (s *scope) callback(n *node) error {
+	answer := pawl.NewCallback[json.RawMessage](s.c, pawl.Timeout(waitTimeout))
+	if _, err := link.Call(s.c, invitation{s.Order, n.Body[0].ID, answer.Handle}); err != nil {
+		return err
+	}
+	body, err := answer.Get()
+	if err != nil {
+		return err
+	}
+	var r receipt
+	err = json.Unmarshal(body, &r)
+	s.Results[n.ID] = int(r.Number)
 	return err
 }
 
@@ -126,7 +151,7 @@ func withOptions[T interface {
 }
 
 func (s *scope) pay(n *node) (err error) {
-	t, key := transfer{s.Order, n.ID}, n.Key
+	t, key := transfer{s.Order, n.ID, cmp.Or(n.Cents, s.Results[n.Price])}, n.Key
 	if s.deployment.Unclear {
 		key = ""
 	}
@@ -135,7 +160,7 @@ func (s *scope) pay(n *node) (err error) {
 	}
 	var r receipt
 	if n.Name == "inline" {
-		r, err = withOptions(inline, key, n.Raise).Call(s.c, t, func(ctx context.Context) (receipt, error) { return callBank(ctx, n.Name, t) })
+		r, err = withOptions(inline, key, n.Raise).Call(s.c, t, func(ctx context.Context) (receipt, error) { return callBank(ctx, n.Name, t, "") })
 	} else {
 		r, err = withOptions(steps[n.Name], key, n.Raise).Call(s.c, t)
 	}
@@ -163,7 +188,7 @@ func (s *scope) delegate(n *node) error {
 	out, err := target.Call(s.c, in)
 	maps.Copy(s.Results, out.Results)
 	if err == nil && key != "" && s.deployment.Unclear {
-		pawl.Compensate(s.c, refund, transfer{s.Order, in.Program.ID})
+		pawl.Compensate(s.c, refund, transfer{s.Order, in.Program.ID, in.Program.Cents})
 	}
 	return err
 }

@@ -19,6 +19,13 @@ import (
 type transfer struct {
 	Order string `json:"order"`
 	Item  string `json:"item"`
+	Cents int    `json:"cents"`
+}
+
+type invitation struct {
+	Order  string              `json:"order"`
+	Item   string              `json:"item"`
+	Handle pawl.CallbackHandle `json:"handle"`
 }
 
 type receipt struct {
@@ -37,11 +44,13 @@ var (
 		"wire": bankStep("wire", pawl.Retries(1), pawl.CompensatedBy(bankStep("unwire", pawl.Retries(1)))),
 		"once": bankStep("once", pawl.Retries(0)),
 	}
+	read      = bankStep("read", pawl.NotStrict())
+	link      = pawl.NewStep("link", sendLink)
 	inline    = pawl.NewInlineStep[receipt]("inline", pawl.Retries(1))
 	functions = map[string]*pawl.Function[input, output]{}
 	spend     *pawl.Method[input, output]
 	reverse   = pawl.NewDurable("reverse", func(c *pawl.Context, in input) (receipt, error) {
-		return refund.Call(c, transfer{in.Order, in.Program.ID})
+		return refund.Call(c, transfer{in.Order, in.Program.ID, in.Program.Cents})
 	})
 )
 
@@ -62,15 +71,23 @@ func main() {
 }
 
 func bankStep(name string, opts ...pawl.StepOption) *pawl.Step[transfer, receipt] {
-	return pawl.NewStep(name, func(ctx context.Context, in transfer) (receipt, error) { return callBank(ctx, name, in) }, opts...)
+	return pawl.NewStep(name, func(ctx context.Context, in transfer) (receipt, error) { return callBank(ctx, name, in, "") }, opts...)
 }
 
-func callBank(ctx context.Context, step string, in transfer) (receipt, error) {
+func sendLink(ctx context.Context, in invitation) (receipt, error) {
+	url, err := in.Handle.URL(ctx)
+	if err != nil {
+		return receipt{}, err
+	}
+	return callBank(ctx, "link", transfer{Order: in.Order, Item: in.Item}, url)
+}
+
+func callBank(ctx context.Context, step string, in transfer, url string) (receipt, error) {
 	a, _ := pawl.AttemptOf(ctx)
 	body, err := json.Marshal(struct {
 		transfer
-		Step, Key, CompensatedKey, Execution, Task, Ref string
-	}{in, step, a.IdempotencyKey, a.CompensatedKey, a.Execution, a.Task, a.Ref})
+		Step, Key, CompensatedKey, Execution, Task, Ref, URL string
+	}{in, step, a.IdempotencyKey, a.CompensatedKey, a.Execution, a.Task, a.Ref, url})
 	if err != nil {
 		return receipt{}, err
 	}
