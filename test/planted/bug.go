@@ -23,6 +23,8 @@ type bug struct {
 	chaos  *chaosRun // if set, this run must detect the bug too
 	// ledgerRule, if set, is the rule of the ledger test that the bug must violate. Such a bug needs no layers.
 	ledgerRule string
+	// ledgerFamily, if set, is the only family that the ledger test runs.
+	ledgerFamily string
 }
 
 // place is a replacement of whole lines in a source file.
@@ -56,7 +58,7 @@ func readBugs() ([]*bug, error) {
 // parse reads a bug file. The first lines describe the bug. Each change follows as in a patch without line numbers: a
 // line "--- FILE", then lines prefixed with "-" (removed), a space (context) or "+" (added). The last lines name the
 // layers, each a package with an optional test pattern. A line "chaos RUN PATTERN" names a chaos run and its failure.
-// A line "ledger RULE" names a rule of the ledger test.
+// A line "ledger RULE" names a rule of the ledger test, and "ledger/FAMILY RULE" also limits that test to a family.
 func parse(name, text string) (*bug, error) {
 	b := &bug{name: name}
 	var at *place
@@ -85,8 +87,9 @@ func parse(name, text string) (*bug, error) {
 				return nil, fmt.Errorf("%s.txt:%d: a chaos run needs a regular expression for its failure", name, n+1)
 			}
 			b.chaos = &chaosRun{runName, reason}
-		case at == nil && len(b.places) > 0 && strings.HasPrefix(line, "ledger "):
-			b.ledgerRule = strings.TrimPrefix(line, "ledger ")
+		case at == nil && len(b.places) > 0 && (strings.HasPrefix(line, "ledger ") || strings.HasPrefix(line, "ledger/")):
+			family, rule, _ := strings.Cut(strings.TrimPrefix(line, "ledger"), " ")
+			b.ledgerFamily, b.ledgerRule = strings.TrimPrefix(family, "/"), rule
 		case at == nil && len(b.places) == 0:
 			b.wrong = strings.TrimSpace(b.wrong + " " + line)
 		default:

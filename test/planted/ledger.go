@@ -35,8 +35,8 @@ func (f *workspace) plantInLedger(ctx context.Context, b *bug) (finding, error) 
 		return finding{}, fmt.Errorf("build the server: %w\n%s", err, out)
 	}
 	began := time.Now()
-	out, err := goCommand("test", "-vet=off", "-count=1", "-run=^TestLedger$", "./test/ledger", "-args", "-pawl", binary, "-languages=go", "-shrink=0")
-	violation := regexp.MustCompile(`seed \d+: ` + regexp.QuoteMeta(b.ledgerRule)).Find(out)
+	out, err := goCommand("test", "-vet=off", "-count=1", "-run=^TestLedger$", "./test/ledger", "-args", "-pawl", binary, "-languages=go", "-shrink=0", "-families="+b.ledgerFamily)
+	violation := regexp.MustCompile(`(seed \d+|case \S+): ` + regexp.QuoteMeta(b.ledgerRule)).Find(out)
 	found := finding{layer{pkg: "./test/ledger"}, string(violation), time.Since(began)}
 	switch {
 	case err == nil:

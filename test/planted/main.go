@@ -18,6 +18,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"os"
 	"os/signal"
 	"slices"
@@ -27,14 +28,34 @@ import (
 
 func main() {
 	short := flag.Bool("short", false, "run the detectors at the size that CI uses, and omit the chaos runs")
+	size := flag.Int("sample", 0, "plant only this number of bugs, which -seed selects")
+	seed := flag.Uint64("seed", 1, "the seed of the sample")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := run(ctx, os.Stdout, flag.Args(), *short)
+	names, err := sample(*size, *seed)
+	if err == nil {
+		err = run(ctx, os.Stdout, append(flag.Args(), names...), *short)
+	}
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "planted:", err)
 		os.Exit(1)
 	}
+}
+
+// sample returns the names of size random bugs.
+func sample(size int, seed uint64) (names []string, err error) {
+	bugs, err := readBugs()
+	if err != nil {
+		return nil, err
+	}
+	if size < 0 || size > len(bugs) {
+		return nil, fmt.Errorf("sample: got %d, want 0 to %d", size, len(bugs))
+	}
+	for _, i := range rand.New(rand.NewPCG(seed, 0)).Perm(len(bugs))[:size] {
+		names = append(names, bugs[i].name)
+	}
+	return names, nil
 }
 
 // run plants the bugs of these names, or all, and prints a line for each.

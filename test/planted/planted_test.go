@@ -118,3 +118,15 @@ func TestOnlyATestThatFailsFindsABug(t *testing.T) {
 		}
 	}
 }
+
+func TestSampleDependsOnlyOnItsSeed(t *testing.T) {
+	first, err := sample(8, 1)
+	same, _ := sample(8, 1)
+	other, _ := sample(8, 2)
+	if err != nil || len(first) != 8 || !slices.Equal(first, same) || slices.Equal(first, other) {
+		t.Errorf("got %v, %v and %v (%v), want two equal samples of 8 bugs and a different one", first, same, other, err)
+	}
+	if _, err := sample(1<<20, 1); err == nil {
+		t.Error("got no error for a sample that exceeds the number of bugs")
+	}
+}
