@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// runGate runs the named parts, or else the four parts of the release gate, also after a failure. It records each pass.
+// runGate runs the named parts, or else all parts of the release gate, also after a failure. It records each pass.
 func runGate(ctx context.Context, out io.Writer, parts []string, runPart func(context.Context, string) error) error {
 	if len(parts) == 0 {
 		parts = gateParts()
@@ -44,14 +44,6 @@ func runGate(ctx context.Context, out io.Writer, parts []string, runPart func(co
 		return fmt.Errorf("these parts failed: %s", strings.Join(failed, " "))
 	}
 	return nil
-}
-
-// runPart runs a part of the release gate, or the search.
-func (r *runner) runPart(ctx context.Context, part string) error {
-	if part == searchPart {
-		return r.search(ctx, searchTime, "")
-	}
-	return r.runNamed(ctx, part)
 }
 
 // recordIfUnchanged records a pass only if the suites can have seen no other files than those of its commit.

@@ -65,7 +65,7 @@ func TestGateContinuesAfterAFailureAndRecordsOnlyPasses(t *testing.T) {
 	if err == nil || err.Error() != "these parts failed: functions" {
 		t.Errorf("got %v, want the failure of functions:\n%s", err, &out)
 	}
-	wantPasses(t, commit, never, commit, commit, never)
+	wantPasses(t, commit, never, commit, commit, commit)
 }
 
 func TestGateRecordsNoPassOfOtherFilesThanACommit(t *testing.T) {
@@ -113,7 +113,7 @@ func TestSweepRunsTheOldestPartOnTheCommittedFiles(t *testing.T) {
 	second, third := commitCode(t, "second"), commitCode(t, "third")
 	writeFile(t, passFile, "clusters "+second+"\nfunctions "+third+"\ncompatibility "+first+"\npackaging 0123456789ab\n")
 	writeFile(t, "code", "an uncommitted bug")
-	for _, want := range []string{"packaging", "-search 30", "compatibility", "clusters"} {
+	for _, want := range []string{"packaging", "search", "compatibility", "clusters"} {
 		var out strings.Builder
 		if err := sweep(t.Context(), &out, nil); err != nil || !strings.Contains(out.String(), "ran "+want+" on third\n") {
 			t.Fatalf("got %v, want a run of %s:\n%s", err, want, &out)

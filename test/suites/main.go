@@ -18,7 +18,7 @@ import (
 
 const usage = `Usage:
   .ci/run [NAME...]              run suites; a name is GROUP, SUITE or GROUP/SUITE, and the default is the group ci
-  .ci/run -gate [PART...]        make release-check: run parts of the release gate, by default all four
+  .ci/run -gate [PART...]        make release-check: run parts of the release gate, by default all five
   .ci/run -sweep [PART]          make sweep: run the part that passed longest ago, in a separate checkout
   .ci/run -search MINUTES [TEXT] make search: run random tests with new seeds; TEXT selects tests by name
 `
@@ -72,7 +72,7 @@ func run(ctx context.Context, o options, names []string) error {
 	r := &runner{out: os.Stdout, required: required, tempDir: tempDir, retryDelay: 10 * time.Second}
 	switch {
 	case o.gate:
-		return runGate(ctx, r.out, names, r.runPart)
+		return runGate(ctx, r.out, names, func(ctx context.Context, part string) error { return r.runNamed(ctx, part) })
 	case o.search > 0:
 		return r.search(ctx, o.search, strings.Join(names, " "))
 	case len(names) == 0:

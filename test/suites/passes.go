@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// passFile has a line for each part of the release gate and for the search, with the commit of its last pass.
+	// passFile has a line for each part of the release gate, with the commit of its last pass.
 	passFile = "test/suites/passed.txt"
 	// passFileHeader starts the file.
 	passFileHeader = "# The commit at which each part last passed. \"make release-check\" and \"make sweep\" update this file.\n"
@@ -25,21 +25,18 @@ const (
 // pass is a line of passFile.
 type pass struct{ part, commit string }
 
-// recordedParts returns the parts that have a line in passFile.
-func recordedParts() []string { return append(gateParts(), searchPart) }
-
 // selectors are the make variables with which a user changes what a suite runs. They reach the runner as environment variables.
-var selectors = strings.Fields(`PAWL_SEED PAWL_RUNS PAWL_BINARY PACKAGES RUN LANGUAGES MODES CASES FAMILIES SEEDS LEDGER_FLAGS PROGRAMS
+var selectors = strings.Fields(`PAWL_SEED PAWL_RUNS PAWL_BINARY PACKAGES RUN LANGUAGES RULES MODES CASES BUGS SHORT FAMILIES SEEDS LEDGER_FLAGS PROGRAMS
 	CONSOLE_TESTS CHAOS_SEED SECURE SHIP_FLAGS`)
 
 // testSelector matches the flags with which go test runs less.
 var testSelector = regexp.MustCompile(`(^|\s)--?(test\.)?(short|run|skip)\b`)
 
-// checkParts returns an error unless every name is a recorded part, and the parts will run as the table defines them.
+// checkParts returns an error unless every name is a part of the gate, and the parts will run as the table defines them.
 func checkParts(names []string) error {
 	for _, name := range names {
-		if !slices.Contains(recordedParts(), name) {
-			return fmt.Errorf("PART: %q is not one of %s", name, strings.Join(recordedParts(), ", "))
+		if !slices.Contains(gateParts(), name) {
+			return fmt.Errorf("PART: %q is not one of %s", name, strings.Join(gateParts(), ", "))
 		}
 	}
 	for _, name := range selectors {
@@ -53,7 +50,7 @@ func checkParts(names []string) error {
 	return nil
 }
 
-// readPasses returns a pass for each recorded part, in their order. A part without a line has never passed. After a
+// readPasses returns a pass for each part, in their order. A part without a line has never passed. After a
 // merge, a part can have several lines, and the newest pass counts.
 func readPasses() (passes []pass, err error) {
 	text, err := os.ReadFile(passFile)
@@ -66,16 +63,16 @@ func readPasses() (passes []pass, err error) {
 		if len(fields) == 0 || strings.HasPrefix(line, "#") {
 			continue
 		}
-		if len(fields) != 2 || !slices.Contains(recordedParts(), fields[0]) {
+		if len(fields) != 2 || !slices.Contains(gateParts(), fields[0]) {
 			return nil, fmt.Errorf("%s:%d: got %q, want one of %s, and a commit; delete the line",
-				passFile, i+1, line, strings.Join(recordedParts(), ", "))
+				passFile, i+1, line, strings.Join(gateParts(), ", "))
 		}
 		p := pass{fields[0], fields[1]}
 		if other, ok := newest[p.part]; !ok || p.age() < other.age() {
 			newest[p.part] = p
 		}
 	}
-	for _, part := range recordedParts() {
+	for _, part := range gateParts() {
 		passes = append(passes, pass{part, cmp.Or(newest[part].commit, never)})
 	}
 	return passes, nil

@@ -54,7 +54,7 @@ type job struct {
 	result
 }
 
-// runNamed runs the suites and groups with these names, and prints a summary.
+// runNamed runs the suites and groups with these names, and prints a summary. A group's search follows that summary.
 func (r *runner) runNamed(ctx context.Context, names ...string) error {
 	selected, err := selectSuites(names...)
 	if err != nil {
@@ -66,7 +66,13 @@ func (r *runner) runNamed(ctx context.Context, names ...string) error {
 		ctx, cancel = context.WithTimeoutCause(ctx, groupTimeout, fmt.Errorf("the whole run timed out after %s", groupTimeout))
 		defer cancel()
 	}
-	return r.runAll(ctx, selected)
+	err = r.runAll(ctx, selected)
+	for _, g := range groups {
+		if g.search > 0 && slices.Contains(names, g.name) && ctx.Err() == nil {
+			err = errors.Join(err, r.search(ctx, g.search, ""))
+		}
+	}
+	return cmp.Or(err, context.Cause(ctx))
 }
 
 // runAll runs every suite, also after a failure, and prints a summary. It returns an error unless all suites passed.

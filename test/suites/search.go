@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,10 +13,10 @@ import (
 )
 
 const (
-	// searchPart is the name of the search in passFile, and the group of its batches.
-	searchPart = "search"
-	// searchTime is the duration of a search that counts as a pass.
-	searchTime = 30 * time.Minute
+	// batchGroup names the directory of the batches' logs.
+	batchGroup = "batches"
+	// plantedTarget is the batch of planted bugs. A search runs it only once, because it must compile most packages.
+	plantedTarget = "planted"
 	// testsPerBatch keeps a batch of Go tests short, and its command readable.
 	testsPerBatch = 8
 	// maxSeed keeps a seed exact in JavaScript and in shell arithmetic.
@@ -40,38 +41,44 @@ func (r *runner) search(ctx context.Context, duration time.Duration, only string
 	return err
 }
 
-// alternate gives half of the time to the ledger test, which has found the most bugs, and takes the other batches in
-// turn. It returns the number of batches that passed.
+// alternate runs the planted bugs once, and gives half of the remaining time to the ledger test, which has found the
+// most bugs. It takes the batches of each share in turn, and returns the number that passed.
 func alternate(batches []suite, duration time.Duration, run func(suite) error) (passed int, err error) {
-	type half struct {
+	type share struct {
 		queue []suite
 		spent time.Duration
 	}
-	var ledger, others half
+	var ledger, others, planted share
 	for _, s := range batches {
-		if strings.HasPrefix(s.target, "ledger") {
+		switch {
+		case strings.HasPrefix(s.target, "ledger"):
 			ledger.queue = append(ledger.queue, s)
-		} else {
+		case s.target == plantedTarget:
+			planted.queue = append(planted.queue, s)
+		default:
 			others.queue = append(others.queue, s)
 		}
 	}
-	for ; ledger.spent+others.spent < duration; passed++ {
-		h := &others
-		if len(others.queue) == 0 || len(ledger.queue) > 0 && ledger.spent <= others.spent {
-			h = &ledger
+	for ; ledger.spent+others.spent+planted.spent < duration; passed++ {
+		shares := slices.DeleteFunc([]*share{&ledger, &planted, &others}, func(s *share) bool { return len(s.queue) == 0 })
+		if len(shares) == 0 {
+			break
 		}
-		start, next := time.Now(), h.queue[0]
+		s := slices.MinFunc(shares, func(a, b *share) int { return cmp.Compare(a.spent, b.spent) })
+		start, next := time.Now(), s.queue[0]
 		if err := run(next); err != nil {
 			return passed, err
 		}
-		h.queue, h.spent = append(h.queue[1:], next), h.spent+time.Since(start)
+		if s.queue, s.spent = s.queue[1:], s.spent+time.Since(start); s != &planted {
+			s.queue = append(s.queue, next)
+		}
 	}
 	return passed, nil
 }
 
 // runBatch runs a batch with a new seed. It prints one line, and the output of a failure.
 func (r *runner) runBatch(ctx context.Context, s suite) error {
-	s.group, s.sample = searchPart, strings.TrimSpace(fmt.Sprint("PAWL_SEED=", 1+rand.Uint64N(maxSeed), " ", s.sample))
+	s.group, s.sample = batchGroup, strings.TrimSpace(fmt.Sprint("PAWL_SEED=", 1+rand.Uint64N(maxSeed), " ", s.sample))
 	j, err := newJob(s)
 	if err != nil {
 		return err

@@ -13,16 +13,17 @@ import (
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
-func TestSearchGivesHalfOfItsTimeToTheLedger(t *testing.T) {
+func TestSearchPlantsBugsOnceAndGivesHalfOfTheOtherTimeToTheLedger(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		batches := []suite{{target: "a", budget: 30 * seconds}, {target: "ledger", budget: 3 * minutes}, {target: "b", budget: 1 * minutes}}
+		batches := []suite{{target: "a", budget: 30 * seconds}, {target: "ledger", budget: 3 * minutes}, {target: "b", budget: 1 * minutes},
+			{target: plantedTarget, budget: 2 * minutes}}
 		spent := map[string]time.Duration{}
-		_, err := alternate(batches, searchTime, func(s suite) error {
+		_, err := alternate(batches, 32*minutes, func(s suite) error {
 			<-time.After(s.budget)
 			spent[s.target] += s.budget
 			return nil
 		})
-		if want := (map[string]time.Duration{"ledger": 15 * minutes, "a": 5 * minutes, "b": 10 * minutes}); err != nil || !maps.Equal(spent, want) {
+		if want := (map[string]time.Duration{"ledger": 15 * minutes, "a": 5 * minutes, "b": 10 * minutes, plantedTarget: 2 * minutes}); err != nil || !maps.Equal(spent, want) {
 			t.Errorf("got %v (%v), want %v", spent, err, want)
 		}
 	})

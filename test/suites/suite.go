@@ -39,6 +39,8 @@ type group struct {
 	// setup is the budget for the downloads and builds of all suites, with warm caches and a changed state machine.
 	setup  time.Duration
 	suites []suite
+	// search is the duration of the search that follows the suites, if any.
+	search time.Duration
 }
 
 const (
@@ -74,7 +76,7 @@ func (s suite) timeout() time.Duration {
 
 // budget returns the sum of the group's budgets.
 func (g group) budget() time.Duration {
-	sum := g.setup
+	sum := g.setup + g.search
 	for _, s := range g.suites {
 		sum += s.budget
 	}

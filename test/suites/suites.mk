@@ -7,13 +7,13 @@ ONLY_PART = $(if $(filter-out PART=%,$(MAKEOVERRIDES)),$(error make $@ takes onl
 ci: ## the same as .ci/run: every linter and a sample of every layer; needs Python 3.11, Node 20 and micromamba
 	@.ci/run
 
-release-check: ## the four parts of the release gate, about 30 minutes each; PART=clusters runs one; needs Debian, root and micromamba
+release-check: ## the five parts of the release gate, about 30 minutes each; PART=clusters runs one; needs Debian, root and micromamba
 	@$(ONLY_PART) .ci/run -gate $(PART)
 
-sweep: ## the part of the gate, or the search, that passed longest ago, in a separate checkout; PART=search selects one
+sweep: ## the part of the gate that passed longest ago, in a separate checkout; PART=search selects one
 	@$(ONLY_PART) .ci/run -sweep $(PART)
 
-search: ## the random tests with new seeds, for MINUTES=30 or until one fails; ONLY=Sagas selects tests
+search: ## the random tests with new seeds, and some planted bugs, for MINUTES=30 or until one fails; ONLY=Sagas selects tests
 	@.ci/run -search '$(MINUTES)' $(if $(ONLY),'$(ONLY)')
 
 # The example takes its seed from a flag, because it imports only the SDK.

@@ -103,11 +103,7 @@ func checkOut(commit string) error {
 
 // runInCheckout runs a part with the runner and the table of the checked-out commit.
 func runInCheckout(ctx context.Context, out io.Writer, part string) error {
-	args := []string{part}
-	if part == searchPart {
-		args = []string{"-search", fmt.Sprint(searchTime.Minutes())}
-	}
-	c := exec.CommandContext(ctx, ".ci/run", args...)
+	c := exec.CommandContext(ctx, ".ci/run", part)
 	c.Dir, c.Stdout, c.Stderr, c.WaitDelay = sweepCheckout, out, out, 2*stopDelay
 	c.Cancel = func() error { return c.Process.Signal(syscall.SIGTERM) }
 	return c.Run()

@@ -25,6 +25,7 @@ var groups = []group{
 	{name: "functions", setup: 4 * minutes, suites: functions},
 	{name: "compatibility", setup: 5 * minutes, suites: compatibility},
 	{name: "packaging", setup: 12 * minutes, suites: packaging},
+	{name: "search", setup: 4 * minutes, suites: beforeSearch, search: 20 * minutes},
 	{name: onDemand, suites: onDemandSuites},
 }
 
@@ -51,7 +52,7 @@ var ciTests = []suite{
 	{target: "typescript-sdk-test", budget: 150 * seconds, download: "typescript-sdk-packages", build: "program typescript-sdk-test-build",
 		otherTests: []string{"sdk/typescript/test", "sdk/typescript/test/consumers", "examples/functions/*/typescript", quickstart + "typescript"}},
 	{target: "python-replay-test", budget: 1 * minutes, download: "python-sdk-packages python-replay-test-packages", build: "program"},
-	{target: "conformance", sample: "MODES=replay", budget: 2 * minutes, download: sdkPackages, build: sdkBuilds,
+	{target: "conformance", sample: "RULES=forward-only MODES=replay", budget: 2 * minutes, download: sdkPackages, build: sdkBuilds,
 		goTests: []string{"test/conformance Conformance"}},
 	{target: "ledger", sample: "PAWL_RUNS=60", budget: 2 * minutes, download: sdkPackages, build: sdkBuilds,
 		goTests: []string{"test/ledger ^TestLedger$"}},
@@ -102,7 +103,7 @@ var functions = []suite{
 		otherTests: []string{"sdk/typescript/test/ai"}},
 	{target: "python-versions-test", budget: 3 * minutes, download: "python-versions-test-packages", build: "program"},
 	{target: "node-versions-test", budget: 150 * seconds, download: "node-versions-test-packages", build: "program typescript-sdk-test-build"},
-	// CI runs the mode replay, and the next suite runs the mode plain.
+	// CI and the part search run the mode replay, and the next suite runs the mode plain.
 	{target: "conformance", sample: "MODES=faults", budget: 210 * seconds, download: sdkPackages, build: sdkBuilds, goTests: []string{"test/conformance Conformance"}},
 	{target: "conformance-production", sample: "MODES=plain", budget: 150 * seconds, download: sdkPackages + " nginx-packages", build: sdkBuilds,
 		goTests: []string{"test/conformance ProductionSetting"}},
@@ -151,6 +152,13 @@ var packaging = []suite{
 	{target: "bench-gate", sample: "WORKLOADS=apply", background: true, budget: 2 * minutes, download: "bench-gate-packages", build: "bench-gate-build"},
 }
 
+// beforeSearch has the suites of the part search, which use fixed seeds.
+var beforeSearch = []suite{
+	{target: "conformance", sample: "RULES=classic MODES=replay", budget: 2 * minutes, download: sdkPackages, build: sdkBuilds,
+		goTests: []string{"test/conformance Conformance"}},
+	{target: "ledger-releases", budget: 3 * minutes, download: sdkPackages, build: sdkBuilds, goTests: []string{"test/ledger ^TestLedger$"}},
+}
+
 // onDemandSuites take too long for the gate, draw new seeds, need data that is not in the repository, or write files to it.
 var onDemandSuites = []suite{
 	{target: "test-race", budget: 20 * minutes, download: "go-packages", build: "test-race-build"},
@@ -166,11 +174,13 @@ var onDemandSuites = []suite{
 // searchTargets are the batches of the search that need their own make target. Each one reads PAWL_SEED.
 var searchTargets = []suite{
 	{target: "ledger", budget: 3 * minutes, download: sdkPackages, build: sdkBuilds},
+	{target: "ledger-releases", budget: 3 * minutes, download: sdkPackages, build: sdkBuilds},
 	{target: "ledger-builds", sample: "PAWL_RUNS=60", budget: 2 * minutes, download: sdkPackages, build: sdkBuilds},
 	{target: "conformance", sample: "MODES=faults", budget: 3 * minutes, download: sdkPackages, build: sdkBuilds},
 	{target: "chaos", sample: "CHAOS_RUNS=processes", budget: 3 * minutes, download: "go-packages", build: "chaos-build"},
 	{target: "chaos", sample: "CHAOS_RUNS=network", budget: 3 * minutes, download: "go-packages", build: "chaos-build"},
 	{target: "chaos", sample: "CHAOS_RUNS=disks", budget: 3 * minutes, download: "go-packages", build: "chaos-build"},
 	{target: "typescript-ai-test", sample: "PAWL_RUNS=40", budget: 2 * minutes, download: "typescript-ai-packages", build: "program typescript-sdk-test-build"},
+	{target: plantedTarget, sample: "SAMPLE=8", budget: 8 * minutes, download: sdkPackages + " go-packages", build: sdkBuilds + " test-tools"},
 	{target: "order-faults", budget: 1 * minutes, download: "go-packages"},
 }

@@ -39,7 +39,7 @@ func TestTableGivesTheLatencySuiteAnIdleMachine(t *testing.T) {
 func TestTableAgreesWithTheWorkflowAndThePassFile(t *testing.T) {
 	t.Chdir("../..")
 	workflow, err := os.ReadFile(".github/workflows/gate.yml")
-	if want := "part: [" + strings.Join(recordedParts(), ", ") + "]"; !strings.Contains(string(workflow), want) {
+	if want := "part: [" + strings.Join(gateParts(), ", ") + "]"; !strings.Contains(string(workflow), want) {
 		t.Errorf("gate.yml lacks the line %q (%v)", want, err)
 	}
 	if _, err := readPasses(); err != nil {
