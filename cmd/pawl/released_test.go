@@ -121,6 +121,9 @@ func (r *releasedNode) check(t *testing.T, ctx context.Context) {
 	if r.ledger.Work != nil {
 		r.ledger.Work.Finish(t, ctx, r.client)
 	}
+	if r.ledger.Forward != nil {
+		r.ledger.Forward.Finish(t, ctx, r.Fleet)
+	}
 	r.checkRunning(t, ctx)
 	if err := errors.Join(r.ledger.Change(ctx, r.client, 2, 2), r.ledger.Add(ctx, r.client, 2), r.ledger.Check(ctx, http.DefaultClient, r.node.Client)); err != nil {
 		t.Fatalf("after changes: %v", err)

@@ -18,62 +18,109 @@ import (
 )
 
 var (
-	// agentFunctions has one function for each adapter. The programs in the directory "agents" serve them.
-	agentFunctions = []string{"pydantic_agent", "openai_agent", "vercel_agent"}
-	// agentTools lists the tool that the model requests in each turn. The upgrade happens during the approval.
+	// classicAgents and forwardAgents have one function for each adapter. The programs in the directory "agents" serve them.
+	classicAgents = []string{"pydantic_agent", "openai_agent", "vercel_agent"}
+	forwardAgents = []string{"forward_pydantic_agent", "forward_openai_agent", "forward_langchain_agent", "forward_vercel_agent"}
+	// agentTools lists the tool that the model requests in each turn.
 	agentTools = []string{"pay", "approve", "pay"}
 )
 
-// openAgents keeps two executions of each agent open. After the upgrade, the released SDK finishes one, and the
-// current SDK finishes the other.
+// openAgents keeps executions of each agent open during the upgrade, and acts as their model and payment service.
+// It is stored as JSON.
 type openAgents struct {
-	fleet      *fleet.Fleet
-	url        string // of the model and the payment service
-	workers    []*process
-	executions map[string]*pawl.Execution[string] // by order, which is also the prompt and the name of the signal
+	fleet   *fleet.Fleet
+	client  *pawl.Client
+	url     string // of the model and the payment service
+	workers []*process
+	Runs    []agentRun `json:"runs"`
 
 	mu      sync.Mutex
-	effects map[string][]string // the model calls and payments of each order
+	Effects map[string][]string `json:"effects"` // the model calls and payments of each order
+	Keys    map[string]string   `json:"keys"`    // the idempotency key of each payment
+	Failing map[string]bool     `json:"failing"` // the orders whose payments fail
 }
 
-// startAgents starts the agents with the released SDKs, and waits until each is suspended in its approval.
-func startAgents(t *testing.T, ctx context.Context, f *fleet.Fleet, old program) *openAgents {
-	a := &openAgents{fleet: f, executions: map[string]*pawl.Execution[string]{}, effects: map[string][]string{}}
-	routes := http.NewServeMux()
-	routes.HandleFunc("POST /chat/completions", a.serveModel)
-	routes.HandleFunc("POST /pay/{order}", func(w http.ResponseWriter, r *http.Request) {
-		fmt.Fprint(w, "receipt-", a.record(r.PathValue("order"), "pay"))
-	})
-	server := httptest.NewServer(routes)
-	t.Cleanup(server.Close)
-	a.url = server.URL
+// agentRun is an execution that waits for its approval, or whose first payment is parked.
+type agentRun struct {
+	Function string `json:"function"`
+	SDK      string `json:"sdk"` // the SDK that finishes the run
+	Parked   bool   `json:"parked"`
+	ID       string `json:"id"`
+}
+
+// order returns the prompt, which is also the name of the approval signal.
+func (r agentRun) order() string {
+	if r.Parked {
+		return r.Function + "_parked_" + r.SDK
+	}
+	return r.Function + "_" + r.SDK
+}
+
+// startAgents starts the agents on released workers, and returns when all are waiting. Each of sdks gets its own runs to finish.
+func startAgents(t *testing.T, ctx context.Context, f *fleet.Fleet, old program, sdks ...string) *openAgents {
+	a := &openAgents{Effects: map[string][]string{}, Keys: map[string]string{}, Failing: map[string]bool{}}
+	a.connect(t, ctx, f)
 	a.startWorkers(t, old)
-	c := dial(t, ctx, f)
-	for _, name := range agentFunctions {
-		awaitRegistration(t, ctx, c, name)
-		for _, order := range []string{name + "_released", name + "_current"} {
-			e, err := pawl.RemoteFunction[any, string](name).Start(ctx, c, map[string]string{"order": order})
-			must(t, err)
-			a.executions[order] = e
+	for _, sdk := range sdks {
+		for _, name := range classicAgents {
+			a.startRun(t, ctx, agentRun{Function: name, SDK: sdk})
+		}
+		if old.hasForwardOnly() {
+			for _, name := range forwardAgents {
+				a.startRun(t, ctx, agentRun{Function: name, SDK: sdk})
+				a.startRun(t, ctx, agentRun{Function: name, SDK: sdk, Parked: true})
+			}
 		}
 	}
-	for order, e := range a.executions {
-		testwait.NoError(t, order+" to wait for its approval", func() error {
-			got := a.effectsOf(order)
-			res, err := c.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: e.ID, Tasks: true})
-			if err == nil && (got != "model pay model" || !slices.ContainsFunc(res.Tasks, (*apiv1.Task).GetSuspended)) {
-				return fmt.Errorf("got the effects %q and %v", got, res)
-			}
-			return err
-		})
+	for _, run := range a.Runs {
+		a.checkWaiting(t, ctx, run)
 	}
 	return a
 }
 
+// connect creates the client, and starts the model and the payment service.
+func (a *openAgents) connect(t *testing.T, ctx context.Context, f *fleet.Fleet) {
+	routes := http.NewServeMux()
+	routes.HandleFunc("POST /chat/completions", a.serveModel)
+	routes.HandleFunc("POST /pay/{order}", func(w http.ResponseWriter, r *http.Request) { a.servePayment(t, w, r) })
+	server := httptest.NewServer(routes)
+	t.Cleanup(server.Close)
+	a.fleet, a.client, a.url = f, dial(t, ctx, f), server.URL
+}
+
+func (a *openAgents) startRun(t *testing.T, ctx context.Context, run agentRun) {
+	awaitRegistration(t, ctx, a.client, run.Function)
+	a.setFailing(run.order(), run.Parked)
+	e, err := pawl.RemoteFunction[any, string](run.Function).Start(ctx, a.client, map[string]string{"order": run.order()})
+	must(t, err)
+	run.ID = e.ID
+	a.Runs = append(a.Runs, run)
+}
+
+// checkWaiting waits until a run has its state from before the upgrade.
+func (a *openAgents) checkWaiting(t *testing.T, ctx context.Context, run agentRun) {
+	testwait.NoError(t, run.order()+" to wait", func() error {
+		got := a.effectsOf(run.order())
+		res, err := a.client.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: run.ID, Tasks: true})
+		if err != nil {
+			return err
+		}
+		waiting := got == "model pay model" && slices.ContainsFunc(res.Tasks, (*apiv1.Task).GetSuspended)
+		if run.Parked {
+			waiting = got == "model" && res.Execution.ParkedCalls == 1
+		}
+		if !waiting || res.Execution.ForwardOnly != slices.Contains(forwardAgents, run.Function) {
+			return fmt.Errorf("got the effects %q and %v", got, res)
+		}
+		return nil
+	})
+}
+
+// finish ends half of the runs with the released SDKs, and then the others with the current SDKs.
 func (a *openAgents) finish(t *testing.T, ctx context.Context, now program) {
-	a.approve(t, ctx, "_released")
+	a.approve(t, ctx, releasedSDK)
 	a.startWorkers(t, now)
-	a.approve(t, ctx, "_current")
+	a.approve(t, ctx, currentSDK)
 }
 
 func (a *openAgents) startWorkers(t *testing.T, p program) {
@@ -82,25 +129,57 @@ func (a *openAgents) startWorkers(t *testing.T, p program) {
 	}
 }
 
-// approve finishes the orders with a suffix, checks that each effect has happened once, and stops the workers.
-func (a *openAgents) approve(t *testing.T, ctx context.Context, suffix string) {
+func (a *openAgents) stopWorkers(t *testing.T) {
+	for _, worker := range a.workers {
+		worker.end(t)
+	}
+	a.workers = nil
+}
+
+// approve finishes the runs of one SDK, checks that each effect has happened once, and stops the workers.
+func (a *openAgents) approve(t *testing.T, ctx context.Context, sdk string) {
 	ctx, cancel := context.WithTimeout(ctx, testwait.Timeout)
 	defer cancel()
-	for _, name := range agentFunctions {
-		order := name + suffix
-		must(t, a.executions[order].Signal(ctx, order, "approved"))
+	for _, run := range a.Runs {
+		if run.SDK != sdk {
+			continue
+		}
+		order, e := run.order(), pawl.RemoteFunction[any, string](run.Function).Execution(a.client, run.ID)
+		a.checkWaiting(t, ctx, run)
+		if run.Parked {
+			a.setFailing(order, false)
+			must(t, e.Retry(ctx))
+		}
+		must(t, e.Signal(ctx, order, "approved"))
 		const want = "receipt-2 approved receipt-5"
-		if got, err := a.executions[order].Wait(ctx); got != want || err != nil {
+		if got, err := e.Wait(ctx); got != want || err != nil {
 			t.Errorf("%s: got %q and %v, want %q", order, got, err, want)
 		}
 		if got, want := a.effectsOf(order), "model pay model model pay model"; got != want {
 			t.Errorf("%s: got the effects %q, want %q", order, got, want)
 		}
 	}
-	for _, worker := range a.workers {
-		worker.end(t)
+	a.stopWorkers(t)
+}
+
+func (a *openAgents) setFailing(order string, failing bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.Failing[order] = failing
+}
+
+// servePayment checks the idempotency key of a payment. It responds with a receipt, or with an error if the order is failing.
+func (a *openAgents) servePayment(t *testing.T, w http.ResponseWriter, r *http.Request) {
+	order := r.PathValue("order")
+	a.mu.Lock()
+	checkKey(t, a.Keys, fmt.Sprint(order, " effect ", len(a.Effects[order])+1), r.Header.Get("Idempotency-Key"))
+	failing := a.Failing[order]
+	a.mu.Unlock()
+	if failing {
+		http.Error(w, "the payment service is down", http.StatusServiceUnavailable)
+		return
 	}
-	a.workers = nil
+	fmt.Fprint(w, "receipt-", a.record(order, "pay"))
 }
 
 // serveModel implements the Chat Completions API. It requests agentTools in order, and then returns their results.
@@ -133,12 +212,12 @@ func (a *openAgents) serveModel(w http.ResponseWriter, r *http.Request) {
 func (a *openAgents) record(order, effect string) int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.effects[order] = append(a.effects[order], effect)
-	return len(a.effects[order])
+	a.Effects[order] = append(a.Effects[order], effect)
+	return len(a.Effects[order])
 }
 
 func (a *openAgents) effectsOf(order string) string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return strings.Join(a.effects[order], " ")
+	return strings.Join(a.Effects[order], " ")
 }

@@ -4,7 +4,7 @@
 #   build.sh SOURCE OUTPUT [GO BUILD FLAG...]
 #
 # SOURCE and OUTPUT are absolute paths of directories. The script does not change SOURCE.
-# AGENTS_PYTHON and NODE22 name the interpreters of the agent programs.
+# It also runs launchers.sh, which needs AGENTS_PYTHON and NODE22.
 set -eu
 source=$1 output=$2 here=$(cd "$(dirname "$0")" && pwd)
 shift 2
@@ -12,8 +12,11 @@ changed=$(mktemp -d)
 trap 'rm -r "$changed"' EXIT
 cd "$source"
 
-# Every version compiles the current customer with its own SDK.
+# Every version compiles the current customer and forward-only worker with its own SDK.
 overlay="\"test/upgrade/customer/main.go\": \"$here/customer/main.go\""
+for file in forward/forward.go forward/worker/main.go; do
+  overlay="$overlay, \"test/upgrade/$file\": \"$here/$file\""
+done
 
 # override FILE CONSTANT VALUE changes a constant in a copy of a file, which the compiler reads instead.
 override() {
@@ -50,24 +53,16 @@ echo "{\"Replace\": {$overlay}}" >"$changed/overlay.json"
 set -- -buildvcs=false -trimpath -ldflags="$ldflags" -overlay "$changed/overlay.json" "$@"
 "${GO:-go}" build "$@" -o "$output/" ./cmd/pawl ./test/upgrade/customer
 
-# launcher NAME COMMAND writes a script that runs a command. Python does not find its virtual environment through a symbolic link.
-launcher() {
-  printf '#!/bin/sh\nexec %s "$@"\n' "$2" >"$output/$1"
-  chmod +x "$output/$1"
-}
-
-# The conformance programs run durable functions. They are in jepsen in 0.3.0, and earlier releases have none.
+# The conformance programs run classic functions. They are in jepsen in 0.3.0, and earlier releases have none.
 for programs in jepsen/conformance/programs test/conformance/programs; do
   if [ -d $programs ]; then
     "${GO:-go}" build "$@" -o "$output/functions" ./$programs/go
-    for language in python typescript; do
-      launcher functions-$language "'$source/$programs/$language/run'"
-    done
   fi
 done
 
-# Every version with agent adapters runs the current agent programs with its own SDKs.
-if [ -d test/agents ]; then
-  launcher agents-python "env PYTHONPATH='$source/sdk/python/src' '$AGENTS_PYTHON' '$here/agents/main.py'"
-  launcher agents-typescript "'$NODE22' '$here/agents/main.mjs' '$source/sdk/typescript'"
+# Forward-only functions exist since 0.6.0.
+if grep -qs '^func NewDurable' sdk/*.go; then
+  "${GO:-go}" build "$@" -o "$output/forward-go" ./test/upgrade/forward/worker
 fi
+
+"$here/launchers.sh" "$source" "$output"

@@ -29,6 +29,8 @@ type Ledger struct {
 	Lost []Entry `json:"lost,omitempty"`
 	// Work is nil for releases before 0.5.0. The methods of Ledger ignore it.
 	Work *OpenWork `json:"work,omitempty"`
+	// Forward is nil for releases before 0.6.0. The methods of Ledger ignore it.
+	Forward *ForwardWork `json:"forward,omitempty"`
 }
 
 // Entry is one execution of a Ledger.

@@ -157,16 +157,24 @@ func (w *OpenWork) record(t *testing.T, ctx context.Context, arg string) {
 	attempt, _ := pawl.AttemptOf(ctx)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for other, key := range w.Keys {
-		if (other == arg) != (key == attempt.IdempotencyKey) {
-			t.Errorf("%s has the key %q and %s had %q, want equal keys only for the same call", arg, attempt.IdempotencyKey, other, key)
-		}
-	}
+	checkKey(t, w.Keys, arg, attempt.IdempotencyKey)
 	if payment, ok := strings.CutPrefix(arg, "refund "); ok && attempt.CompensatedKey != w.Keys[payment] {
 		t.Errorf("%s: got the compensated key %q, want %q", arg, attempt.CompensatedKey, w.Keys[payment])
 	}
-	w.Keys[arg] = attempt.IdempotencyKey
 	w.effects[attempt.Execution] = append(w.effects[attempt.Execution], arg)
+}
+
+// checkKey checks that all attempts of a call have one idempotency key, which no other call has. It adds the key to
+// keys, and reports whether the call has started before.
+func checkKey(t *testing.T, keys map[string]string, call, key string) (repeated bool) {
+	for other, issued := range keys {
+		if (other == call) != (issued == key) {
+			t.Errorf("%s has the key %q and %s had %q, want equal keys only for the same call", call, key, other, issued)
+		}
+	}
+	_, repeated = keys[call]
+	keys[call] = key
+	return repeated
 }
 
 // await waits until a function has finished, is suspended or has a parked call. It must then have this status, and

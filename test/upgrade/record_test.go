@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/pawlhq/pawl/internal/testwait"
@@ -76,10 +77,23 @@ func (r *recorder) startWaiting() {
 	must(r.t, err)
 }
 
+// recordOrders starts the forward-only scenarios with the released SDKs, and stops their workers.
+func (r *recorder) recordOrders(old program, languages ...string) *ForwardWork {
+	// A step's retries end after a day, so the behaviour of such a recording would change with its age.
+	orders := slices.DeleteFunc(newOrders(languages, currentSDK), func(o *forwardOrder) bool { return forwardScenarios[o.Scenario].isRetrying() })
+	w := startOrders(r.t, r.ctx, r.Fleet, old, orders)
+	w.stopWorkers(r.t)
+	for _, c := range w.clients {
+		_, err := c.Retention().Set(r.ctx, &apiv1.SetRetentionRequest{Rule: &apiv1.RetentionRule{}}) // finished children must not expire
+		must(r.t, err)
+	}
+	return w.ForwardWork
+}
+
 // save writes the ledger and packs it with other files of the fleet's directory.
-func (r *recorder) save(name string, files ...string) {
-	ledger, err := json.Marshal(r.ledger)
-	must(r.t, errors.Join(err, os.WriteFile(filepath.Join(r.Dir, "ledger.json"), ledger, 0o600), os.MkdirAll(*record, 0o755)))
+func (r *recorder) save(name string, ledger any, files ...string) {
+	text, err := json.Marshal(ledger)
+	must(r.t, errors.Join(err, os.WriteFile(filepath.Join(r.Dir, "ledger.json"), text, 0o600), os.MkdirAll(*record, 0o755)))
 	r.run("tar", append([]string{"--exclude", "reserve", "-czf", filepath.Join(*record, name+".tar.gz"), "ledger.json", "secret.key"}, files...)...)
 }
 
@@ -92,7 +106,8 @@ func (r *recorder) run(name string, args ...string) {
 	}
 }
 
-// TestRecordFixtures records data and backups of a release for cmd/pawl/released_test.go. "make upgrade-fixtures" runs it.
+// TestRecordFixtures records data and backups of a release for cmd/pawl/released_test.go and fixture_test.go.
+// "make upgrade-fixtures" runs it.
 func TestRecordFixtures(t *testing.T) {
 	if *programDir == "" || *release == "" || *record == "" {
 		t.Fatal("the flags -programs, -release and -record are required")
@@ -108,6 +123,9 @@ func TestRecordFixtures(t *testing.T) {
 		r.startWaiting()
 		if old.hasBuilds() {
 			r.ledger.Work, r.others = StartOpenWork(t, r.ctx, r.client), 1 // the failed batch
+		}
+		if old.hasForwardOnly() {
+			r.ledger.Forward = r.recordOrders(old, "go")
 		}
 		must(t, r.ledger.Add(r.ctx, r.client, 30))
 		r.awaitArchived(30)
@@ -127,32 +145,49 @@ func TestRecordFixtures(t *testing.T) {
 		r.awaitBackup()
 		r.run(old.pawl, "backup", "create", "full.pawl", "--address", r.Nodes[0].Client)
 		r.Nodes[0].Stop()
-		r.save("complete", "n1", "backups", "full.pawl")
+		r.save("complete", r.ledger, "n1", "backups", "full.pawl")
 	})
-	if *release != "0.2.0" { // later releases refuse a start with a key while history is missing
-		return
+	if old.hasForwardOnly() {
+		t.Run("sdks", func(t *testing.T) { recordSDKs(t, old) })
 	}
-	t.Run("gap", func(t *testing.T) {
-		t.Parallel()
-		r := newRecorder(t, old, false)
-		r.startWaiting()
-		must(t, r.ledger.Add(r.ctx, r.client, 10))
-		r.awaitArchived(10)
-		must(t, r.CompactLogs(r.ctx))
-		r.Nodes[0].Stop()
-		must(t, os.RemoveAll(filepath.Join(r.Nodes[0].Dir, "history")))
-		must(t, r.Start(r.ctx))
-		r.ledger.Live, r.ledger.Lost = nil, r.ledger.Live
-		must(t, r.ledger.Add(r.ctx, r.client, 12))
-		r.awaitArchived(12)
-		must(t, r.ledger.Change(r.ctx, r.client, 2, 0))
-		must(t, r.CompactLogs(r.ctx))
-		if status(t, r.ctx, r.Fleet, r.Nodes[0]).History.Missing == 0 {
-			t.Fatal("the history has no gap")
-		}
-		r.Nodes[0].Kill()
-		r.save("gap", "n1")
-	})
+	if *release == "0.2.0" { // later releases refuse a start with a key while history is missing
+		t.Run("gap", func(t *testing.T) { recordGap(t, old) })
+	}
+}
+
+// recordSDKs records the open functions and agents of the Python and TypeScript SDKs.
+func recordSDKs(t *testing.T, old program) {
+	t.Parallel()
+	r := newRecorder(t, old, false)
+	orders := r.recordOrders(old, "python", "typescript")
+	must(t, r.CompactLogs(r.ctx)) // The orders are then in a snapshot.
+	agents := startAgents(t, r.ctx, r.Fleet, old, currentSDK)
+	agents.stopWorkers(t)
+	r.Nodes[0].Stop()
+	r.save("sdks", sdkLedger{orders, agents}, "n1")
+}
+
+// recordGap records a node that has lost history files.
+func recordGap(t *testing.T, old program) {
+	t.Parallel()
+	r := newRecorder(t, old, false)
+	r.startWaiting()
+	must(t, r.ledger.Add(r.ctx, r.client, 10))
+	r.awaitArchived(10)
+	must(t, r.CompactLogs(r.ctx))
+	r.Nodes[0].Stop()
+	must(t, os.RemoveAll(filepath.Join(r.Nodes[0].Dir, "history")))
+	must(t, r.Start(r.ctx))
+	r.ledger.Live, r.ledger.Lost = nil, r.ledger.Live
+	must(t, r.ledger.Add(r.ctx, r.client, 12))
+	r.awaitArchived(12)
+	must(t, r.ledger.Change(r.ctx, r.client, 2, 0))
+	must(t, r.CompactLogs(r.ctx))
+	if status(t, r.ctx, r.Fleet, r.Nodes[0]).History.Missing == 0 {
+		t.Fatal("the history has no gap")
+	}
+	r.Nodes[0].Kill()
+	r.save("gap", r.ledger, "n1")
 }
 
 // recordWithoutArchive records release 0.1.0, which has no history files, backups or retention rules. Its executions
@@ -166,5 +201,5 @@ func recordWithoutArchive(t *testing.T, old program) {
 	must(t, r.ledger.Change(r.ctx, r.client, 1, 1)) // These changes are only in the log.
 	must(t, r.ledger.Add(r.ctx, r.client, 2))
 	r.Nodes[0].Stop()
-	r.save("complete", "n1")
+	r.save("complete", r.ledger, "n1")
 }

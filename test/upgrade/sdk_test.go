@@ -319,7 +319,7 @@ func (o *openFunctions) serveStep(t *testing.T, w http.ResponseWriter, r *http.R
 	}
 	index, inLoop := step.Arg.(float64)
 	o.mu.Lock()
-	repeated := o.checkKey(t, step.Execution+" "+arg, step.Key)
+	repeated := checkKey(t, o.keys, step.Execution+" "+arg, step.Key)
 	if inLoop {
 		if want := o.iterations[step.Execution]; int(index) != want {
 			t.Errorf("%s: got loop iteration %v, want %d", step.Test, index, want)
@@ -346,19 +346,6 @@ func (o *openFunctions) serveStep(t *testing.T, w http.ResponseWriter, r *http.R
 		reply = []any{"terminal", "Declined", "no funds", nil}
 	}
 	_ = json.NewEncoder(w).Encode(reply) // the worker may have stopped
-}
-
-// checkKey checks that all attempts of a call have one idempotency key, which no other call has. It reports whether
-// the call has started before. The caller holds o.mu.
-func (o *openFunctions) checkKey(t *testing.T, call, key string) (repeated bool) {
-	for other, issued := range o.keys {
-		if (other == call) != (issued == key) {
-			t.Errorf("%s has the key %q and %s had %q, want equal keys only for the same call", call, key, other, issued)
-		}
-	}
-	_, repeated = o.keys[call]
-	o.keys[call] = key
-	return repeated
 }
 
 func (o *openFunctions) stepsOf(test string) []string {

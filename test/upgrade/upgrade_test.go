@@ -66,6 +66,14 @@ func programOf(t *testing.T, version string) program {
 	}, agents: map[string]string{"python": path("agents-python"), "typescript": path("agents-typescript")}, version: cmp.Or(releases[version], fsm.Newest)}
 }
 
+// forwardWorker returns the path of the worker for the functions of package forward.
+func (p program) forwardWorker(language string) string {
+	return filepath.Join(filepath.Dir(p.pawl), "forward-"+language)
+}
+
+// hasForwardOnly reports whether the version has forward-only functions, namespaces and the LangChain adapter.
+func (p program) hasForwardOnly() bool { return p.version >= releases["0.6.0"] }
+
 // archives reports whether the version has history files, retention rules and backups.
 func (p program) archives() bool { return p.version >= fsm.Version3 }
 
@@ -90,6 +98,7 @@ type upgradeRun struct {
 	functions *openFunctions
 	policy    *tenantPolicy
 	agents    *openAgents // nil if the released version has no agents
+	orders    *openOrders // nil if the released version has no forward-only functions
 }
 
 // awaitClients waits until a node other than next has run for 30 seconds, as docs/upgrades.md requires. The Go SDK up to
@@ -207,14 +216,6 @@ func newFleet(t *testing.T, nodes int, p program) *fleet.Fleet {
 	return f
 }
 
-func dial(t *testing.T, ctx context.Context, f *fleet.Fleet, opts ...pawl.Option) *pawl.Client {
-	t.Helper()
-	c, err := pawl.Dial(ctx, f.ClientOptions(opts...)...)
-	must(t, err)
-	t.Cleanup(c.Close)
-	return c
-}
-
 // archiveEarly makes the cluster archive an execution one second after its end.
 func archiveEarly(t *testing.T, ctx context.Context, c *pawl.Client) {
 	t.Helper()
@@ -294,10 +295,7 @@ func upgradeFrom(t *testing.T, old, now program) {
 	}
 	must(t, f.Start(ctx))
 	j := &upgradeRun{Fleet: f, old: old}
-	if old.hasInteractions() { // Importing the frameworks takes seconds of CPU time, so the load starts later.
-		j.version(t, ctx, old.version)
-		j.agents = startAgents(t, ctx, f, old)
-	}
+	j.startSDKWork(t, ctx) // Importing the agent frameworks takes seconds of CPU time, so the load starts later.
 	j.load = begin(t, f, map[string]program{"old": old, "new": now})
 	if old.archives() {
 		j.client, j.ledger = dial(t, ctx, f), &Ledger{}
@@ -313,10 +311,12 @@ func upgradeFrom(t *testing.T, old, now program) {
 
 	j.to(t, ctx, now, f.Nodes[:2]...)
 	j.checkMixedCluster(t, ctx)
+	j.checkOrders(t, ctx)
 	j.changeHistory(t, ctx)
 	j.to(t, ctx, old, f.Nodes[2]) // one of the upgraded nodes is the leader meanwhile
 	j.killLeader(t, ctx)
 	j.to(t, ctx, old, f.Nodes[:2]...)
+	j.checkOrders(t, ctx)
 
 	f.NodeVariables = publicURL
 	j.to(t, ctx, now, f.Nodes...)
@@ -331,6 +331,9 @@ func upgradeFrom(t *testing.T, old, now program) {
 	if j.agents != nil {
 		j.agents.finish(t, ctx, now)
 	}
+	if j.orders != nil {
+		j.orders.finish(t, ctx, now)
+	}
 	if old.version < fsm.Newest {
 		testwait.Until(t, "a snapshot of the newest version", func() bool { return written(t, f.Nodes[0]) })
 		for range 2 { // an operator may try again
@@ -342,6 +345,25 @@ func upgradeFrom(t *testing.T, old, now program) {
 	j.changeHistory(t, ctx)
 	j.load.judge(t, ctx, longestWait)
 	j.restore(t, ctx, now)
+}
+
+// startSDKWork starts the agents and the forward-only functions, if the released version supports them.
+func (j *upgradeRun) startSDKWork(t *testing.T, ctx context.Context) {
+	if j.old.hasInteractions() {
+		j.version(t, ctx, j.old.version)
+		j.agents = startAgents(t, ctx, j.Fleet, j.old, releasedSDK, currentSDK)
+	}
+	if j.old.hasForwardOnly() {
+		j.orders = startOrders(t, ctx, j.Fleet, j.old, newOrders([]string{"go", "python", "typescript"}, releasedSDK, currentSDK))
+	}
+}
+
+// checkOrders checks that the forward-only functions are still waiting.
+func (j *upgradeRun) checkOrders(t *testing.T, ctx context.Context) {
+	t.Helper()
+	if j.orders != nil {
+		j.orders.checkWaiting(t, ctx, j.orders.Orders)
+	}
 }
 
 // checkMixedCluster checks that a cluster with an old member offers the current SDK only the features of that release.
