@@ -30,7 +30,7 @@ const (
 
 var bank = kind{
 	name: "bank", about: "transfer money between entities, cancel transfers, and kill and redeploy their workers",
-	documents: bankPolicies(), clients: 2, begin: registerBank, serve: serveBank, turn: bankTurn, checks: bankChecks,
+	documents: bankPolicies(), clients: 2, begin: registerFunctions(bankDefinitions...), serve: serveBank, turn: bankTurn, checks: bankChecks,
 }
 
 // serveBank runs two workers until ctx ends. A killed worker restarts with the other version of the code.
@@ -88,7 +88,7 @@ func (c *client) move(ctx context.Context, name string, m movement) error {
 	began, key := time.Since(c.run.began), pawl.WithKey(fmt.Sprint(c.number()))
 	var e *pawl.Execution[any]
 	err := despiteOverload(ctx, func() (err error) {
-		e, err = c.start(ctx, name, input, key)
+		e, err = c.start(ctx, c.rules().name(name), input, key)
 		return err
 	})
 	if err != nil {
@@ -126,6 +126,9 @@ func (c *client) recordPostings(ctx context.Context, id string, began time.Durat
 	if err != nil {
 		return err
 	}
+	if err := c.rules().check(got.Execution); err != nil {
+		return err
+	}
 	if e := got.Execution; e.Entity != "" && e.Status == apiv1.Execution_COMPLETED {
 		c.run.note(Op{Kind: c.kind.name, Do: doPosting, Of: e.EntityKey, Value: e.Output, From: began.Microseconds(), To: ended.Microseconds(), Outcome: Done})
 	}
@@ -147,7 +150,7 @@ func (c *client) readFromAnyNode(ctx context.Context, account string) {
 
 func (c *client) readAccount(ctx context.Context, from apiv1client.EntityServiceClient, do, account string) error {
 	return c.op(Op{Do: do, Of: account}, func(o *Op) error {
-		res, err := from.Get(ctx, &apiv1.GetEntityRequest{Type: bankAccount, Key: account})
+		res, err := from.Get(ctx, &apiv1.GetEntityRequest{Type: c.rules().name(bankAccount), Key: account})
 		o.Value = res.GetEntity().GetState()
 		return err
 	})

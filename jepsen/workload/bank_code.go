@@ -1,13 +1,10 @@
 package workload
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 
-	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
@@ -64,13 +61,19 @@ var bankClearing = pawl.NewStep("chaos_clearing", square)
 
 // bankVersions returns the old and the new version of the code.
 var bankVersions = sync.OnceValue(func() [2][]pawl.Declaration {
-	return [2][]pawl.Declaration{declareBank((*oldBankState).post), declareBank((*bankState).post)}
+	versions := [2][]pawl.Declaration{{bankClearing}, {bankClearing}}
+	for _, r := range ruleSets {
+		versions[0] = append(versions[0], declareBank(r, (*oldBankState).post)...)
+		versions[1] = append(versions[1], declareBank(r, (*bankState).post)...)
+	}
+	return versions
 })
 
-func declareBank[S any](post func(*S, int) posting) []pawl.Declaration {
-	account := pawl.NewEntity[S](bankAccount)
-	deposit := pawl.NewMethod(account, "deposit", func(_ *pawl.Context, s *S, m movement) (posting, error) { return post(s, m.Cents), nil })
-	reverse := pawl.NewMethod(account, "reverse", func(_ *pawl.Context, s *S, m movement) (posting, error) { return post(s, -m.Cents), nil })
+func declareBank[S any](r rules, post func(*S, int) posting) []pawl.Declaration {
+	account := pawl.NewEntity[S](r.name(bankAccount))
+	opts := r.options()
+	deposit := pawl.NewMethod(account, "deposit", func(_ *pawl.Context, s *S, m movement) (posting, error) { return post(s, m.Cents), nil }, opts...)
+	reverse := pawl.NewMethod(account, "reverse", func(_ *pawl.Context, s *S, m movement) (posting, error) { return post(s, -m.Cents), nil }, opts...)
 	debit := func(c *pawl.Context, s *S, m movement) (posting, error) {
 		p := post(s, -m.Cents)
 		if p.Cents < 0 { // The failure must discard the change.
@@ -81,23 +84,24 @@ func declareBank[S any](post func(*S, int) posting) []pawl.Declaration {
 	}
 	credit := func(c *pawl.Context, m movement, err error) error {
 		if err == nil {
-			_, err = deposit.On(m.To).CompensatedBy(reverse).Call(c, m)
+			// Without OnError, a forward-only method would wait for an operator after a deadlock.
+			_, err = deposit.On(m.To).CompensatedBy(reverse).OnError(pawl.Raise).Call(c, m)
 		}
 		if err == nil && m.Cents%5 == 0 {
 			return pawl.Terminal(errors.New("a planned failure"))
 		}
 		return err
 	}
-	withdraw := pawl.NewMethod(account, "withdraw", debit)
+	withdraw := pawl.NewMethod(account, "withdraw", debit, opts...)
 	send := pawl.NewMethod(account, "send", func(c *pawl.Context, s *S, m movement) (posting, error) {
 		p, err := debit(c, s, m)
 		return p, credit(c, m, err)
-	})
-	transfer := pawl.NewFunction(bankTransfer, func(c *pawl.Context, m movement) (posting, error) {
+	}, opts...)
+	transfer := pawl.NewFunction(r.name(bankTransfer), func(c *pawl.Context, m movement) (posting, error) {
 		p, err := withdraw.On(m.From).CompensatedBy(deposit).Call(c, m)
 		return p, credit(c, m, err)
-	})
-	return []pawl.Declaration{deposit, reverse, withdraw, send, transfer, bankClearing}
+	}, opts...)
+	return []pawl.Declaration{deposit, reverse, withdraw, send, transfer}
 }
 
 // bankPolicies returns task types that never run out of retries.
@@ -105,21 +109,9 @@ func bankPolicies() []string {
 	const document = `{"name":%q,"retryCount":1000,"retryLogic":"FIXED","retryDelaySeconds":0}`
 	documents := []string{fmt.Sprintf(document, bankClearing.Queue())}
 	for _, name := range bankDefinitions {
-		documents = append(documents, fmt.Sprintf(document, name+".v1"))
+		for _, r := range ruleSets {
+			documents = append(documents, fmt.Sprintf(document, r.name(name)+".v1"))
+		}
 	}
 	return documents
-}
-
-// registerBank creates the definitions, because the clients may start before the workers.
-func registerBank(ctx context.Context, c *client) error {
-	for _, name := range bankDefinitions {
-		req := &apiv1.RegisterFunctionRequest{Name: name, Version: 1}
-		if strings.HasPrefix(name, bankAccount) {
-			req.Entity = bankAccount
-		}
-		if _, err := c.Functions().Register(ctx, req); err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
@@ -30,12 +29,12 @@ const (
 	meanWorkerLife = 5 * time.Second
 )
 
-// functions runs durable functions on workers that are killed repeatedly.
+// functions runs classic and forward-only functions on workers that are killed repeatedly.
 var functions = kind{
 	name: "functions", about: "run durable functions with sagas, signals and streams, and kill their workers",
 	documents: functionPolicies(),
 	clients:   6,
-	begin:     registerFunctions(chaosSaga.Name, chaosSquares.Name, chaosStream.Name, chaosInbox.Name),
+	begin:     registerFunctions(chaosSaga, chaosSquares, chaosStream, chaosInbox),
 	serve:     serveFunctions,
 	turn: func(ctx context.Context, c *client) error {
 		switch c.index { // With fixed roles, even a short run exercises every guarantee.
@@ -51,19 +50,6 @@ var functions = kind{
 		return c.sagaTurn(ctx, endComplete)
 	},
 	checks: functionChecks,
-}
-
-// registerFunctions returns a begin hook that registers classic functions. Unlike the implicit registration in
-// Function.Start, it waits through a long outage, which the first fault may already have caused.
-func registerFunctions(names ...string) func(context.Context, *client) error {
-	return func(ctx context.Context, c *client) error {
-		for _, name := range names {
-			if _, err := c.Functions().Register(ctx, &apiv1.RegisterFunctionRequest{Name: name, Version: 1}); err != nil {
-				return fmt.Errorf("register function %s: %w", name, err)
-			}
-		}
-		return nil
-	}
 }
 
 // functionPolicies returns task types that never run out of retries.
@@ -122,22 +108,15 @@ func asJSON(value any) string {
 	return string(text)
 }
 
-// startFunction starts a function with a plan, and records both.
-func startFunction[Out any](ctx context.Context, c *client, f *pawl.Function[functionPlan, Out], plan functionPlan) (*pawl.Execution[any], error) {
-	plan.Function = f.Name
-	var id string
-	err := c.op(Op{Do: doStart, Value: f.Name}, func(o *Op) error {
-		e, err := f.Start(ctx, c.Client, plan)
-		if err == nil {
-			id, o.Of, o.At = e.ID, e.ID, string(e.At)
-		}
-		return err
-	})
+// startFunction starts a function under the rules of the turn, and records the start and the plan.
+func (c *client) startFunction(ctx context.Context, name string, plan functionPlan) (*pawl.Execution[any], error) {
+	plan.Function = name
+	e, err := c.start(ctx, c.rules().name(name), plan)
 	if err != nil {
 		return nil, err
 	}
-	c.record(doPlan, id, plan)
-	return pawl.RemoteFunction[functionPlan, any](f.Name).Execution(c.Client, id), nil
+	c.record(doPlan, e.ID, plan)
+	return pawl.RemoteFunction[functionPlan, any](c.rules().name(name)).Execution(c.Client, e.ID), nil
 }
 
 // insist records a call, and repeats it while the cluster rejects it because of overload.
@@ -156,7 +135,7 @@ func (c *client) insist(ctx context.Context, o Op, call func() error) error {
 // sagaTurn runs a saga that completes, fails or waits forever. It cancels all that wait, and some others.
 func (c *client) sagaTurn(ctx context.Context, end string) error {
 	plan := functionPlan{Steps: 2 + c.random.IntN(4), End: end}
-	e, err := startFunction(ctx, c, chaosSaga, plan)
+	e, err := c.startFunction(ctx, chaosSaga, plan)
 	if err != nil {
 		return err
 	}
@@ -169,12 +148,12 @@ func (c *client) sagaTurn(ctx context.Context, end string) error {
 			return err
 		}
 	}
-	return c.end(ctx, e)
+	return c.endFunction(ctx, e)
 }
 
 // inboxTurn sends numbered signals, in bursts and with pauses that make waits time out.
 func (c *client) inboxTurn(ctx context.Context) error {
-	e, err := startFunction(ctx, c, chaosInbox, functionPlan{})
+	e, err := c.startFunction(ctx, chaosInbox, functionPlan{})
 	if err != nil {
 		return err
 	}
@@ -188,7 +167,7 @@ func (c *client) inboxTurn(ctx context.Context) error {
 			return err
 		}
 	}
-	return c.end(ctx, e)
+	return c.endFunction(ctx, e)
 }
 
 // followed is a chunk as a client received it.
@@ -201,7 +180,7 @@ type followed struct {
 
 // streamTurn follows a stream to its end. It sometimes disconnects, and resumes from its cursor.
 func (c *client) streamTurn(ctx context.Context) error {
-	e, err := startFunction(ctx, c, chaosStream, functionPlan{Steps: 2})
+	e, err := c.startFunction(ctx, chaosStream, functionPlan{Steps: 2})
 	if err != nil {
 		return err
 	}
@@ -231,5 +210,5 @@ func (c *client) streamTurn(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return c.end(ctx, e)
+	return c.endFunction(ctx, e)
 }

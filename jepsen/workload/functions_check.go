@@ -18,7 +18,7 @@ const (
 // functionChecks are the guarantees of the functions workload.
 var functionChecks = []check{
 	{"Each function ends with the right result, and never stalls", checkResults, func(h *History) bool {
-		return editSeen(h, chaosStream.Name, func(s *judge.Seen) { s.Output = `{"result":0}` })
+		return editSeen(h, chaosStream, func(s *judge.Seen) { s.Output = `{"result":0}` })
 	}},
 	{"All attempts of a step share one idempotency key, which no other step has", checkKeys, func(h *History) bool {
 		return repeatStep(h, "", func(s *stepStart) { s.Argument = -1 })
@@ -27,12 +27,12 @@ var functionChecks = []check{
 		return repeatStep(h, chaosDo.Queue(), func(s *stepStart) { s.Task = "an injected false result" })
 	}},
 	{"Compensations run newest first, for exactly the steps that completed", checkCompensations, func(h *History) bool {
-		return editSeen(h, chaosSaga.Name, func(s *judge.Seen) {
+		return editSeen(h, chaosSaga, func(s *judge.Seen) {
 			s.Tasks = append(slices.Clip(s.Tasks), judge.SeenTask{Ref: chaosUndo.Queue() + "__99", Status: statusCompleted})
 		})
 	}},
 	{"A function receives each signal once and in order, also across continue_with", checkSignals, func(h *History) bool {
-		return editSeen(h, chaosInbox.Name, func(s *judge.Seen) { s.Output = strings.Replace(s.Output, "[1,", "[1,1,", 1) })
+		return editSeen(h, chaosInbox, func(s *judge.Seen) { s.Output = strings.Replace(s.Output, "[1,", "[1,1,", 1) })
 	}},
 	{"A followed stream has no gap and no duplicate", checkStreams, func(h *History) bool {
 		i := slices.IndexFunc(h.Ops, func(o Op) bool { return o.Do == doFollow && o.Outcome == Done })
@@ -42,7 +42,7 @@ var functionChecks = []check{
 		return i >= 0
 	}},
 	{"Each canceled function ends", checkCancellations, func(h *History) bool {
-		return editSeen(h, chaosSaga.Name, func(s *judge.Seen) { s.Status = "RUNNING" })
+		return editSeen(h, chaosSaga, func(s *judge.Seen) { s.Status = "RUNNING" })
 	}},
 }
 
@@ -113,7 +113,7 @@ func checkResults(h *History) (f Finding) {
 		switch {
 		case r.canceled && r.Status == statusTerminated:
 			continue
-		case r.plan.Function == chaosInbox.Name:
+		case r.plan.Function == chaosInbox:
 			output = r.Output // checkSignals checks it.
 		case r.plan.End == endFail:
 			status, output = statusFailed, r.Output
@@ -157,7 +157,7 @@ func checkKeys(h *History) (f Finding) {
 
 func checkAttempts(h *History) (f Finding) {
 	for id, r := range functionRuns(h) {
-		if r.plan.Function == chaosInbox.Name { // continue_with deletes its records.
+		if r.plan.Function == chaosInbox { // continue_with deletes its records.
 			continue
 		}
 		for i, s := range r.starts {
@@ -175,7 +175,7 @@ func checkAttempts(h *History) (f Finding) {
 
 func checkCompensations(h *History) (f Finding) {
 	for id, r := range functionRuns(h) {
-		if r.plan.Function != chaosSaga.Name || !r.Over() {
+		if r.plan.Function != chaosSaga || !r.Over() {
 			continue
 		}
 		var got, want []int
@@ -205,7 +205,7 @@ func checkCompensations(h *History) (f Finding) {
 
 func checkSignals(h *History) (f Finding) {
 	for id, r := range functionRuns(h) {
-		if r.plan.Function != chaosInbox.Name {
+		if r.plan.Function != chaosInbox {
 			continue
 		}
 		f.Checked += len(r.sent)

@@ -3,6 +3,7 @@ package workload
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	pawl "github.com/pawlhq/pawl/sdk"
@@ -21,6 +22,14 @@ const (
 	stepTime = 5 * time.Millisecond
 )
 
+// The classic names of the functions.
+const (
+	chaosSaga    = "chaos_saga"
+	chaosSquares = "chaos_squares"
+	chaosStream  = "chaos_stream"
+	chaosInbox   = "chaos_inbox"
+)
+
 // The ways in which a saga ends after its steps.
 const (
 	endComplete = "complete"
@@ -30,7 +39,7 @@ const (
 
 // functionPlan is the input of all functions.
 type functionPlan struct {
-	Function string `json:"function"`
+	Function string `json:"function"` // the classic name, under both rule sets
 	Steps    int    `json:"steps,omitempty"`
 	End      string `json:"end,omitempty"`
 	Received []int  `json:"received,omitempty"` // by chaosInbox, before it continued
@@ -75,13 +84,27 @@ var (
 	})
 )
 
-// chaosSaga runs steps that have compensations, then a child and a timer. It returns twice sumOfSquares.
-var chaosSaga = pawl.NewFunction("chaos_saga", func(c *pawl.Context, plan functionPlan) (sum int, err error) {
+// chaosFunctions has each function under both rule sets.
+var chaosFunctions = slices.Concat(declareFunctions(forwardOnly), declareFunctions(classic))
+
+func declareFunctions(r rules) []pawl.Declaration {
+	squares := pawl.NewFunction(r.name(chaosSquares), inParallel(chaosSquare), r.options()...)
+	saga := func(c *pawl.Context, plan functionPlan) (int, error) { return runSaga(c, plan, squares) }
+	return []pawl.Declaration{
+		squares,
+		pawl.NewFunction(r.name(chaosSaga), saga, r.options()...),
+		pawl.NewFunction(r.name(chaosStream), inParallel(chaosEmit), r.options()...),
+		pawl.NewFunction(r.name(chaosInbox), receiveNumbers, r.options()...),
+	}
+}
+
+// runSaga runs steps that have compensations, then a child and a timer. It returns twice sumOfSquares.
+func runSaga(c *pawl.Context, plan functionPlan, squares *pawl.Function[functionPlan, int]) (sum int, err error) {
 	for n := 1; n <= plan.Steps; n++ {
 		sum += chaosDo.Must(c, n)
 		pawl.Compensate(c, chaosUndo, n)
 	}
-	child := chaosSquares.Go(c, plan)
+	child := squares.Go(c, plan)
 	if err := pawl.Sleep(c, 2*stepTime); err != nil {
 		return 0, err
 	}
@@ -93,12 +116,7 @@ var chaosSaga = pawl.NewFunction("chaos_saga", func(c *pawl.Context, plan functi
 		_, err = pawl.WaitFor[int](c, "never")
 	}
 	return sum, err
-})
-
-var (
-	chaosSquares = pawl.NewFunction("chaos_squares", inParallel(chaosSquare))
-	chaosStream  = pawl.NewFunction("chaos_stream", inParallel(chaosEmit))
-)
+}
 
 // inParallel returns a function that calls a step with the numbers from 1 to Steps, and adds the results.
 func inParallel(step *pawl.Step[int, int]) func(*pawl.Context, functionPlan) (int, error) {
@@ -116,9 +134,9 @@ func inParallel(step *pawl.Step[int, int]) func(*pawl.Context, functionPlan) (in
 
 func sumOfSquares(n int) int { return n * (n + 1) * (2*n + 1) / 6 }
 
-// chaosInbox returns the numbers that it received, up to the last one. Its waits race with timers, so
+// receiveNumbers returns the numbers that it received, up to the last one. Its waits race with timers, so
 // that signals also return to the inbox.
-var chaosInbox = pawl.NewFunction("chaos_inbox", func(c *pawl.Context, plan functionPlan) ([]int, error) {
+func receiveNumbers(c *pawl.Context, plan functionPlan) ([]int, error) {
 	for timeout := inboxTimeout; ; {
 		signal, timer := pawl.Receive[int](c, "number"), pawl.After(c, timeout)
 		if pawl.Select(c, signal, timer) == 1 {
@@ -137,11 +155,11 @@ var chaosInbox = pawl.NewFunction("chaos_inbox", func(c *pawl.Context, plan func
 			return nil, pawl.ContinueWith(plan)
 		}
 	}
-})
+}
 
 // chaosDeclarations returns the functions, and steps that record each start in the history of c.
 func chaosDeclarations(c *client) []pawl.Declaration {
-	all := []pawl.Declaration{chaosSaga, chaosSquares, chaosStream, chaosInbox}
+	all := slices.Clone(chaosFunctions)
 	for _, step := range []*pawl.Step[int, int]{chaosDo, chaosUndo, chaosSquare, chaosFail, chaosEmit} {
 		all = append(all, step.Mock(func(ctx context.Context, n int) (int, error) {
 			a, _ := pawl.AttemptOf(ctx)

@@ -3,6 +3,7 @@ package workload
 import (
 	"context"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -25,6 +26,13 @@ func checkWorkload(t *testing.T, name string, operations int) {
 	h, err := r.Drive(t.Context(), load)
 	if err != nil {
 		t.Fatal(err)
+	}
+	for _, rules := range ruleSets {
+		if !slices.ContainsFunc(h.Ops, func(o Op) bool {
+			return o.Do == doStart && o.Outcome == Done && strings.HasPrefix(o.Value, rules.name("chaos_"))
+		}) {
+			t.Errorf("the workload has started no %s execution", rules)
+		}
 	}
 	found, err := h.Judge(r.Kinds, nil)
 	if err != nil {

@@ -14,13 +14,18 @@ const LeasesKind = "leases"
 // paymentTime is long enough for nearly every fault to begin during a step.
 const paymentTime = 3 * time.Second
 
-// payments declares a function and its step. The step records each attempt that reaches the worker.
-func (c *client) payments() (*pawl.Function[struct{}, struct{}], *pawl.Step[struct{}, struct{}]) {
+// payments declares a function under both rule sets, and its step. The step records each attempt that reaches the worker.
+func (c *client) payments() []pawl.Declaration {
 	step := pawl.NewStep("chaos_pay", func(ctx context.Context, _ struct{}) (struct{}, error) {
 		a, _ := pawl.AttemptOf(ctx)
 		return c.paySlowly(ctx, a.Task)
 	})
-	return pawl.NewFunction("chaos_payment", func(c *pawl.Context, in struct{}) (struct{}, error) { return step.Call(c, in) }), step
+	pay := func(c *pawl.Context, in struct{}) (struct{}, error) { return step.Call(c, in) }
+	all := []pawl.Declaration{step}
+	for _, r := range ruleSets {
+		all = append(all, pawl.NewFunction(r.name("chaos_payment"), pay, r.options()...))
+	}
+	return all
 }
 
 func (c *client) paySlowly(ctx context.Context, task string) (struct{}, error) {
@@ -42,7 +47,7 @@ var leases = kind{
 	clients: 5,
 	serve: func(ctx, _ context.Context, c *client) error {
 		w := pawl.NewWorker(c.Client, pawl.WithBuild(""), pawl.WithConcurrency(32))
-		w.Add(c.payments())
+		w.Add(c.payments()...)
 		for _, name := range []string{"chaos_lease_short", "chaos_lease_timed"} {
 			pawl.Handle(w, name, func(ctx context.Context, t *pawl.Task[struct{}]) (struct{}, error) { return c.paySlowly(ctx, t.ID) })
 		}
@@ -53,11 +58,15 @@ var leases = kind{
 		if c.index == 0 {
 			return c.abandonLease(ctx)
 		}
-		e, err := c.start(ctx, []string{"chaos_leases", "chaos_payment"}[c.index%2], struct{}{})
+		name, end := "chaos_leases", c.end
+		if c.index > 2 {
+			name, end = c.rules().name("chaos_payment"), c.endFunction
+		}
+		e, err := c.start(ctx, name, struct{}{})
 		if err != nil {
 			return err
 		}
-		return c.end(ctx, e)
+		return end(ctx, e)
 	},
 	checks: []check{
 		{"No step of a healthy worker times out", checkHealthyLeases, timeOutAllTasks},

@@ -116,6 +116,7 @@ type client struct {
 	kind   *kind
 	random *rand.Rand
 	index  int       // among the clients of its kind
+	turns  int       // the number of finished turns
 	owner  *keyOwner // in the history workload
 }
 
@@ -252,6 +253,7 @@ func (r *Run) clients(whole, load context.Context, c *pawl.Client, chosen []*kin
 // live runs one turn. A rejection because of overload is not a failure.
 func (c *client) live(ctx context.Context) error {
 	err := c.kind.turn(ctx, c)
+	c.turns++
 	if errors.Is(err, pawl.ErrOverloaded) {
 		return Pause(ctx, 100*time.Millisecond)
 	}
