@@ -11,7 +11,6 @@ import (
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/internal/apply"
 	"github.com/pawlhq/pawl/fsm/internal/archive"
-	"github.com/pawlhq/pawl/fsm/internal/dedup"
 	"github.com/pawlhq/pawl/fsm/internal/state"
 	"github.com/pawlhq/pawl/fsm/internal/view"
 	"github.com/pawlhq/pawl/fsm/types"
@@ -155,7 +154,7 @@ func TestDeletedExecutionIsNotRestoredFromAnOldRead(t *testing.T) {
 	if rej := w.send(remove).Rejection; rej != nil {
 		t.Fatal(rej)
 	}
-	w.tick(2 * dedup.KeepRequests)
+	w.tick(2 * state.KeepRequests)
 	for _, c := range []*command.Command{load[0], remove} {
 		if rej := w.send(c).Rejection; !rej.Unsearched() {
 			t.Errorf("%T: got %v, want it refused", c.Body, rej)

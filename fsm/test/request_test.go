@@ -7,7 +7,6 @@ import (
 
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/internal/apply"
-	"github.com/pawlhq/pawl/fsm/internal/dedup"
 	"github.com/pawlhq/pawl/fsm/internal/state"
 	"github.com/pawlhq/pawl/fsm/internal/view"
 )
@@ -23,7 +22,7 @@ func TestAnswersOutliveTheUpgradeToVersion6AndExpireInTheirOrder(t *testing.T) {
 	w.must(&command.RaiseVersion{To: command.Version5})
 	w.define(twoSteps)
 	before := w.startAs(1)
-	w.tick(dedup.KeepRequests / 2)
+	w.tick(state.KeepRequests / 2)
 	w.must(&command.RaiseVersion{To: command.Version6})
 	after := w.startAs(2)
 	loaded, err := loadAll(copyTables(view.Snapshot(w.a)), w.a.Digest())
@@ -34,10 +33,10 @@ func TestAnswersOutliveTheUpgradeToVersion6AndExpireInTheirOrder(t *testing.T) {
 	if w.startAs(1).Exec != before.Exec || w.startAs(2).Exec != after.Exec {
 		t.Fatal("a repeated start has made another execution")
 	}
-	if w.tick(dedup.KeepRequests / 2); w.startAs(1).Repeated || !w.startAs(2).Repeated {
+	if w.tick(state.KeepRequests / 2); w.startAs(1).Repeated || !w.startAs(2).Repeated {
 		t.Error("want the older answer forgotten, and the newer one kept")
 	}
-	if w.tick(dedup.KeepRequests); w.a.Answers.Len()+w.a.Requests.Len()+len(w.a.RequestIDs.ByHash) != 0 {
+	if w.tick(state.KeepRequests); w.a.Answers.Len()+w.a.Requests.Len()+len(w.a.RequestIDs.ByHash) != 0 {
 		t.Error("something stays of answers that have expired")
 	}
 }
@@ -60,10 +59,10 @@ func twoOfOneHash() (a, b command.RequestID) {
 	seen := map[uint32]command.RequestID{}
 	for n := uint64(1); ; n++ {
 		binary.BigEndian.PutUint64(b[:], n)
-		if a, ok := seen[dedup.HashRequestID(b)]; ok {
+		if a, ok := seen[state.HashRequestID(b)]; ok {
 			return a, b
 		}
-		seen[dedup.HashRequestID(b)] = b
+		seen[state.HashRequestID(b)] = b
 	}
 }
 
@@ -75,15 +74,15 @@ func TestRequestsOfOneHashHaveTheirOwnAnswers(t *testing.T) {
 		return w.send(&command.Command{RequestID: id, Body: &command.StartExecution{Name: "two"}})
 	}
 	first := start(a)
-	w.tick(dedup.KeepRequests / 2)
+	w.tick(state.KeepRequests / 2)
 	second := start(b)
 	if second.Repeated || start(a).Exec != first.Exec || start(b).Exec != second.Exec {
 		t.Fatal("one has the answer of the other")
 	}
-	if w.tick(dedup.KeepRequests / 2); start(b).Exec != second.Exec || start(a).Repeated {
+	if w.tick(state.KeepRequests / 2); start(b).Exec != second.Exec || start(a).Repeated {
 		t.Fatal("want the older answer forgotten, and the newer one kept")
 	}
-	if w.tick(dedup.KeepRequests / 2); !start(a).Repeated || start(b).Repeated {
+	if w.tick(state.KeepRequests / 2); !start(a).Repeated || start(b).Repeated {
 		t.Error("want the same the other way round")
 	}
 }

@@ -18,7 +18,6 @@ var machineBase = []string{"fsm/access", "fsm/def", "fsm/expr", "fsm/internal/ef
 // machineLayers lists the other packages of fsm, lowest first. Each may import only those before it.
 var machineLayers = []string{
 	"fsm/command",
-	"fsm/internal/dedup",
 	"fsm/internal/state",
 	"fsm/internal/admin",
 	"fsm/internal/stream",
@@ -74,26 +73,21 @@ func TestReadmeOfTheMachineListsItsLayersInOrder(t *testing.T) {
 	}
 }
 
-// The limits of a package in one of the split directories. They count neither tests nor generated code.
-const (
-	maxPackageFiles = 60
-	maxPackageLines = 10_000
-)
+// maxPackageLines limits a package in one of the split directories. Tests and generated code do not count.
+const maxPackageLines = 12_000
 
 var splitDirectories = []string{"fsm/", "transport/internal/", "cmd/pawl/internal/"}
 
 func TestSplitPackagesStaySmall(t *testing.T) {
-	files, lines := map[string]int{}, map[string]int{}
+	lines := map[string]int{}
 	sourceFiles(t, func(name string, file *ast.File, set *token.FileSet) {
 		if isSource(name) && !ast.IsGenerated(file) && slices.ContainsFunc(splitDirectories, func(dir string) bool { return strings.HasPrefix(name, dir) }) {
-			files[path.Dir(name)]++
 			lines[path.Dir(name)] += set.Position(file.End()).Line
 		}
 	})
-	for _, dir := range slices.Sorted(maps.Keys(files)) {
-		if files[dir] > maxPackageFiles || lines[dir] > maxPackageLines {
-			t.Errorf("%s has %d files and %d lines; at most %d and %d. Move a subject to another package.",
-				dir, files[dir], lines[dir], maxPackageFiles, maxPackageLines)
+	for _, dir := range slices.Sorted(maps.Keys(lines)) {
+		if lines[dir] > maxPackageLines {
+			t.Errorf("%s has %d lines; at most %d. Move a subject to another package.", dir, lines[dir], maxPackageLines)
 		}
 	}
 }

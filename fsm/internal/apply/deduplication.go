@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/pawlhq/pawl/fsm/command"
-	"github.com/pawlhq/pawl/fsm/internal/dedup"
 	"github.com/pawlhq/pawl/fsm/internal/repair"
 	"github.com/pawlhq/pawl/fsm/internal/state"
 	"github.com/pawlhq/pawl/fsm/store"
@@ -33,8 +32,8 @@ func repeated(s *state.State, c *command.Command) (command.Result, *command.Reje
 }
 
 // AnswerTo returns the stored result of the request with an id, and reports whether there is one.
-func AnswerTo(s *state.State, id command.RequestID) (dedup.Answer, bool) {
-	if low, ok := s.RequestIDs.ByHash[dedup.HashRequestID(id)]; ok {
+func AnswerTo(s *state.State, id command.RequestID) (state.Answer, bool) {
+	if low, ok := s.RequestIDs.ByHash[state.HashRequestID(id)]; ok {
 		if a, ok := answerAt(s, low, id); ok {
 			return a, true
 		}
@@ -46,7 +45,7 @@ func AnswerTo(s *state.State, id command.RequestID) (dedup.Answer, bool) {
 }
 
 // answerAt gives the answer whose number has a low half, if that is to a request.
-func answerAt(s *state.State, low uint32, id command.RequestID) (dedup.Answer, bool) {
+func answerAt(s *state.State, low uint32, id command.RequestID) (state.Answer, bool) {
 	behind := int(uint32(s.NextRequest) - low)
 	if behind < s.Scratch.Answers.Len() {
 		return s.Scratch.Answers.Find(behind, id)
@@ -55,7 +54,7 @@ func answerAt(s *state.State, low uint32, id command.RequestID) (dedup.Answer, b
 	for last, list := range s.Answers.From(n) {
 		return list.Find(int(last-n), id)
 	}
-	return dedup.Answer{}, false
+	return state.Answer{}, false
 }
 
 func remember(s *state.State, c *command.Command, res command.Result) {
@@ -70,12 +69,12 @@ func remember(s *state.State, c *command.Command, res command.Result) {
 	if index == 0 {
 		index = s.Index
 	}
-	a := dedup.Answer{Content: contentOf(s, c), Index: index, Exec: res.Exec}
-	a.SetMore(dedup.AnswerRest{Task: res.Task, Version: res.Version, Ignored: res.Ignored, Mismatch: res.Mismatch, Refused: answerDetails(s, c.Body, res)})
+	a := state.Answer{Content: contentOf(s, c), Index: index, Exec: res.Exec}
+	a.SetMore(state.AnswerRest{Task: res.Task, Version: res.Version, Ignored: res.Ignored, Mismatch: res.Mismatch, Refused: answerDetails(s, c.Body, res)})
 	s.NextRequest++
 	if !s.Since(command.Version6) {
 		s.Requests.Put(id, a)
-		s.RequestAges.Put(dedup.Age{N: s.NextRequest, At: s.Now}, id)
+		s.RequestAges.Put(state.RequestAge{N: s.NextRequest, At: s.Now}, id)
 		return
 	}
 	s.Scratch.Answers.Add(id, a)
@@ -110,7 +109,7 @@ func keepAnswers(s *state.State) {
 // expireRequests forgets answers that are old or too many. It runs behind no savepoint: RequestIDs
 // could not be put back.
 func expireRequests(s *state.State, commands int) {
-	for left := 2*commands + dedup.ExpireSpare; left > 0 && AnswerExpires(s); {
+	for left := 2*commands + state.ExpireSpare; left > 0 && AnswerExpires(s); {
 		if k, id, ok := s.RequestAges.Min(); ok {
 			s.RequestAges.Drop(k)
 			s.Requests.Drop(id)
@@ -123,21 +122,21 @@ func expireRequests(s *state.State, commands int) {
 			s.RequestIDs.Remove(id, n)
 		}
 		if left -= list.Len(); s.Answers.Len() == 0 {
-			s.RequestIDs = dedup.Index{} // a map never shrinks
+			s.RequestIDs = state.RequestIndex{} // a map never shrinks
 		}
 	}
 }
 
 // AnswerExpires reports whether the oldest stored result must be deleted, because it is too old or there are too many.
 func AnswerExpires(s *state.State) bool {
-	if s.StoredAnswers() > dedup.MaxRequests {
+	if s.StoredAnswers() > state.MaxRequests {
 		return true
 	}
 	if k, _, ok := s.RequestAges.Min(); ok {
-		return k.At <= s.Now-dedup.KeepRequests
+		return k.At <= s.Now-state.KeepRequests
 	}
 	_, a, ok := s.Answers.Min()
-	return ok && a.At <= s.Now-dedup.KeepRequests
+	return ok && a.At <= s.Now-state.KeepRequests
 }
 
 // contentOf is the same for two spellings of one request.
@@ -173,7 +172,7 @@ func (x *RepairReceipt) Fields(f *store.Codec) {
 // repeatedRepair returns the stored plan if b repeats the repair that a has answered, and otherwise nil.
 //
 // The rerun of a function replaces its task. A client that resolves the reference name again therefore sends another id.
-func repeatedRepair(s *state.State, b command.Body, a dedup.Answer) *types.RepairPlan {
+func repeatedRepair(s *state.State, b command.Body, a state.Answer) *types.RepairPlan {
 	if _, ok := b.(command.Confirmable); !ok || len(a.More().Refused) == 0 {
 		return nil
 	}

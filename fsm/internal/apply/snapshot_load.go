@@ -5,7 +5,6 @@ import (
 	"iter"
 
 	"github.com/pawlhq/pawl/fsm/command"
-	"github.com/pawlhq/pawl/fsm/internal/dedup"
 	"github.com/pawlhq/pawl/fsm/internal/flow"
 	"github.com/pawlhq/pawl/fsm/internal/repair"
 	"github.com/pawlhq/pawl/fsm/internal/state"
@@ -85,7 +84,7 @@ func deriveLookups(s *state.State) {
 }
 
 func deriveRequestIndex(s *state.State) {
-	s.RequestIDs = dedup.Index{ByHash: make(map[uint32]uint32, min(s.StoredAnswers(), dedup.MaxRequests)), Others: map[command.RequestID]uint32{}}
+	s.RequestIDs = state.RequestIndex{ByHash: make(map[uint32]uint32, min(s.StoredAnswers(), state.MaxRequests)), Others: map[command.RequestID]uint32{}}
 	for last, list := range s.Answers.All() {
 		for n, id := range list.Numbered(last) {
 			s.RequestIDs.Add(id, n)

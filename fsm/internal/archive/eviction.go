@@ -6,7 +6,6 @@ import (
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/internal/dispatch"
 	"github.com/pawlhq/pawl/fsm/internal/flow"
-	"github.com/pawlhq/pawl/fsm/internal/render"
 	"github.com/pawlhq/pawl/fsm/internal/repair"
 	"github.com/pawlhq/pawl/fsm/internal/state"
 	"github.com/pawlhq/pawl/fsm/types"
@@ -179,7 +178,7 @@ func manyRecords(s *state.State, e *state.Execution) int {
 	if e.NextSerial <= state.Quantum || e.Bulky && !s.Since(state.ArchivesInChunks) || !s.Since(recordsAreReadLater) {
 		return 0
 	}
-	if n := render.RecordCount(s, e); n > state.Quantum {
+	if n := s.RecordCount(e); n > state.Quantum {
 		return n
 	}
 	return 0

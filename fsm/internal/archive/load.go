@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 
 	"github.com/pawlhq/pawl/fsm/command"
-	"github.com/pawlhq/pawl/fsm/internal/dedup"
 	"github.com/pawlhq/pawl/fsm/internal/dispatch"
 	"github.com/pawlhq/pawl/fsm/internal/flow"
 	"github.com/pawlhq/pawl/fsm/internal/state"
@@ -77,7 +76,7 @@ func beginLoad(s *state.State, k *types.Kept, r *state.Remains) (*state.Executio
 	}
 	e := PutExecution(s, r.Execution, plan)
 	e.Gone, e.Sweep = true, state.SweepComing
-	s.SetDormant(e, s.Now+dedup.KeepRequests)
+	s.SetDormant(e, s.Now+state.KeepRequests)
 	return e, nil
 }
 

@@ -97,7 +97,7 @@ func domainVersionWithout(s *state.State, function string, domains []command.Dom
 			break
 		}
 		name := p.Nodes[0].Queue()
-		for domain, rest := state.NextDomain(DomainFor(domains, name)); domain != "" || rest != ""; domain, rest = state.NextDomain(rest) {
+		for domain, rest := state.NextDomain(state.DomainFor(domains, name)); domain != "" || rest != ""; domain, rest = state.NextDomain(rest) {
 			if q, known := s.FindQueue(QueueName("", domain, name)); domain != "" && (domain == d.Domain || known && q.Seen != 0 && q.ID != ignored) {
 				return p.Version
 			}

@@ -46,7 +46,7 @@ func DeclaredSchema(s *state.State, p *def.Plan, c *command.StartExecution) stri
 	if schema == "" || def.OverridesDeclaredSchema(p.Source) {
 		return ""
 	}
-	if domain := DomainFor(c.Domains, p.Nodes[0].Queue()); domain != "" && domain != d.Domain {
+	if domain := state.DomainFor(c.Domains, p.Nodes[0].Queue()); domain != "" && domain != d.Domain {
 		return ""
 	}
 	a, _ := s.Applications.Get(s.OwnerOf(state.CodeName{Name: p.Name}))

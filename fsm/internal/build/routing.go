@@ -147,17 +147,3 @@ func routedStepOf(s *state.State, e *state.Execution, row *state.RecordedCompens
 	}
 	return row.Call.Name
 }
-
-// DomainFor returns the comma-separated domains for a task type. It falls back to those for "*", and then to "".
-func DomainFor(ds []command.Domain, taskType string) string {
-	all := ""
-	for _, d := range ds {
-		if d.Type == taskType && command.TrimBlanks(d.Domain) != "" {
-			return d.Domain
-		}
-		if d.Type == "*" {
-			all = d.Domain
-		}
-	}
-	return all
-}

@@ -218,7 +218,7 @@ func inheritedBuild(s *state.State, e *state.Execution) string {
 // alwaysHasDomain reports whether the domains of a function or a job leave its task no other queue.
 func alwaysHasDomain(s *state.State, e *state.Execution) bool {
 	var domain string
-	for rest := DomainFor(e.Domains, s.PlanOf(e).Nodes[0].Queue()); rest != ""; {
+	for rest := state.DomainFor(e.Domains, s.PlanOf(e).Nodes[0].Queue()); rest != ""; {
 		if domain, rest = state.NextDomain(rest); s.NoDomain(domain) {
 			return false
 		}

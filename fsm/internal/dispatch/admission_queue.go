@@ -64,7 +64,7 @@ func setPermit(s *state.State, e *state.Execution, quotaState state.QuotaState, 
 	if e.QuotaState != state.QuotaNone {
 		s.Parked.Drop(e.ParkedKey())
 	}
-	if k, ok := LoanKey(e); ok {
+	if k, ok := e.LoanKey(); ok {
 		s.Parked.Drop(k)
 	}
 	if e.OwnsPermit() {
@@ -76,7 +76,7 @@ func setPermit(s *state.State, e *state.Execution, quotaState state.QuotaState, 
 	if quotaState != state.QuotaNone {
 		s.Parked.Put(e.ParkedKey(), e.ID)
 	}
-	if k, ok := LoanKey(e); ok {
+	if k, ok := e.LoanKey(); ok {
 		s.Parked.Put(k, e.ID)
 	}
 	if e.OwnsPermit() {
@@ -239,16 +239,4 @@ func ExecutionsAhead(s *state.State, e *state.Execution) int {
 		k.Group = state.GroupQueued
 	}
 	return s.Parked.Rank(k) - s.Parked.Rank(state.ParkedKey{Limit: e.Quota, Group: k.Group})
-}
-
-// LoanKey returns the row of an execution at its lender, and whether it has one.
-func LoanKey(e *state.Execution) (state.ParkedKey, bool) {
-	switch p := e.Linked().Permit; {
-	case p.Lender.IsZero():
-		return state.ParkedKey{}, false
-	case p.Borrowed:
-		return state.ParkedKey{Limit: state.LoanOf(p.Lender), Holds: true}, true
-	default:
-		return state.ParkedKey{Limit: state.LoanOf(p.Lender) + e.Quota, Turn: e.QuotaTurn}, true
-	}
 }

@@ -54,8 +54,8 @@ func isRoutedSeparately(s *state.State, e *state.Execution, t *state.Task, q *st
 	if c.Options().Domain != "" || !strings.HasSuffix(string(q.Name), c.Name) {
 		return true
 	}
-	ofFunction := build.DomainFor(e.Domains, s.PlanOf(e).Nodes[0].Name)
-	return build.DomainFor(e.Domains, c.Name) != ofFunction && (ofFunction != "" || string(q.Name) != c.Name)
+	ofFunction := state.DomainFor(e.Domains, s.PlanOf(e).Nodes[0].Name)
+	return state.DomainFor(e.Domains, c.Name) != ofFunction && (ofFunction != "" || string(q.Name) != c.Name)
 }
 
 // accepts reports whether the offer's worker may run the tasks of a lane.

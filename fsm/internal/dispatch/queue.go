@@ -31,7 +31,7 @@ func QueueFor(s *state.State, e *state.Execution, t *state.Task, n *def.Node, tt
 	if domain := s.OptionsOfTask(e, t).Domain; domain != "" {
 		return intern(build.QueueInDomain(s, buildName, domain, base, suffix))
 	}
-	for rest := build.DomainFor(e.Domains, base); rest != ""; {
+	for rest := state.DomainFor(e.Domains, base); rest != ""; {
 		var first string
 		first, rest = state.NextDomain(rest)
 		if s.NoDomain(first) {

@@ -117,7 +117,7 @@ func QueueHints(s *state.State, e *state.Execution, reach []string) []command.Qu
 	}
 	out := make([]command.Queue, 0, len(reach))
 	for _, taskType := range reach {
-		domain, _ := state.NextDomain(build.DomainFor(e.Domains, taskType))
+		domain, _ := state.NextDomain(state.DomainFor(e.Domains, taskType))
 		if domain == "" || s.NoDomain(domain) || state.OwnQueue(taskType) {
 			out = append(out, build.HintedQueue(s, e, taskType))
 		} else {

@@ -158,7 +158,7 @@ func dropHook(s *state.State, t *state.Task) {
 	if s.Hooks.Len() == 0 || s.NodeOf(s.ExecOf(t), t.Node).Kind != def.AwaitWebhook {
 		return
 	}
-	if l, _ := SubscriptionOf(t.Input.Bytes()); l.Paths != "" {
+	if l, _ := state.SubscriptionOf(t.Input.Bytes()); l.Paths != "" {
 		s.Hooks.Drop(l.Key(t.ID))
 	}
 }

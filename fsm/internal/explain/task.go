@@ -278,7 +278,7 @@ func (x *Explainer) waiting(e *state.Execution, t *state.Task) {
 
 // webhook is said of a WAIT_FOR_WEBHOOK.
 func (x *Explainer) webhook(e *state.Execution, t *state.Task) {
-	if l, _ := dispatch.SubscriptionOf(t.Input.Bytes()); l.Paths == "" {
+	if l, _ := state.SubscriptionOf(t.Input.Bytes()); l.Paths == "" {
 		x.say(WhyUpdate, "The task is waiting for an external update. No webhook can complete it, because its input has no \"matches\".")
 		return
 	}

@@ -87,7 +87,7 @@ func each(s *state.State, r *state.Run, list *[]uint32, judge func(r *state.Run,
 			return
 		}
 		if s.Scratch.Steps <= 0 {
-			*list = AddSorted(*list, serial)
+			*list = state.AddSorted(*list, serial)
 			continue
 		}
 		if t, ok := s.Tasks.Get(types.TaskID{Exec: r.E.ID, Serial: serial}); ok {
@@ -170,7 +170,7 @@ func PassOn(s *state.State, r *state.Run, t *state.Task, n *def.Node) {
 		MakeTask(s, r, s.Base(r.E, t.Node).At(n.Next), t.Loop, t.Iteration)
 	}
 	if t.Loop != 0 {
-		r.Loops = AddSorted(r.Loops, t.Loop)
+		r.Loops = state.AddSorted(r.Loops, t.Loop)
 	}
 }
 
@@ -271,7 +271,7 @@ func unhold(s *state.State, r *state.Run) (more bool) {
 	for _, k := range taken {
 		s.Held.Drop(k)
 		l := lists[k.List-state.HeldBatch]
-		*l = AddSorted(*l, k.Serial)
+		*l = state.AddSorted(*l, k.Serial)
 	}
 	return HasHeldRun(s, r.E)
 }
@@ -305,16 +305,4 @@ func DropHeld(s *state.State, e *state.Execution) {
 	for _, k := range gone {
 		s.Held.Drop(k)
 	}
-}
-
-// AddSorted puts a serial into an ascending list without repeats.
-func AddSorted(list []uint32, s uint32) []uint32 {
-	if n := len(list); n == 0 || list[n-1] < s {
-		return append(list, s)
-	}
-	i, found := slices.BinarySearch(list, s)
-	if found {
-		return list
-	}
-	return slices.Insert(list, i, s)
 }

@@ -40,7 +40,7 @@ func BeginAdmitted(s *state.State, id types.ExecID) {
 		return
 	}
 	r := Enter(s, e)
-	r.Batch = AddSorted(r.Batch, t.ID.Serial)
+	r.Batch = state.AddSorted(r.Batch, t.ID.Serial)
 	Leave(s, r)
 }
 

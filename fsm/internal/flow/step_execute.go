@@ -39,7 +39,7 @@ func execute(s *state.State, r *state.Run, t *state.Task) {
 		beginWait(s, r, t, n)
 	case def.DoWhile:
 		if t.Loops.Cur > 0 {
-			r.Loops = AddSorted(r.Loops, t.ID.Serial)
+			r.Loops = state.AddSorted(r.Loops, t.ID.Serial)
 			return
 		}
 		beginLoop(s, r, t, n)
@@ -47,10 +47,10 @@ func execute(s *state.State, r *state.Run, t *state.Task) {
 		startChild(s, r, t, n)
 	case def.Join:
 		if t.Join.Pending == 0 {
-			r.Joins = AddSorted(r.Joins, t.ID.Serial)
+			r.Joins = state.AddSorted(r.Joins, t.ID.Serial)
 		}
 	case def.ExclusiveJoin:
-		r.Joins = AddSorted(r.Joins, t.ID.Serial)
+		r.Joins = state.AddSorted(r.Joins, t.ID.Serial)
 	case def.Human:
 		armHuman(s, t)
 	case def.Yield:

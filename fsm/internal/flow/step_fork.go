@@ -16,7 +16,7 @@ func makeFork(s *state.State, r *state.Run, t *state.Task, n *def.Node, depth in
 		t.Status, t.PassedOn, t.Settled, t.Reason = types.TaskStatusFailed, false, false, command.Truncate(failure)
 		t = InsertTask(s, r, t)
 		s.Bad.Put(t.ID, state.None{})
-		r.Fin = AddSorted(r.Fin, t.ID.Serial)
+		r.Fin = state.AddSorted(r.Fin, t.ID.Serial)
 		return
 	}
 	t = InsertTask(s, r, t)
@@ -60,7 +60,7 @@ func ExpandFork(s *state.State, r *state.Run, t *state.Task, n *def.Node, depth 
 	if t.Done = 0; !first {
 		CountInScope(s, r, t, -1)
 		if t.Loop != 0 {
-			r.Loops = AddSorted(r.Loops, t.Loop)
+			r.Loops = state.AddSorted(r.Loops, t.Loop)
 		}
 	}
 	if n.JoinOf != def.None { // a fork that is a member of a fragment has none

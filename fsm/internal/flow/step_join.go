@@ -106,7 +106,7 @@ func SettleTask(s *state.State, r *state.Run, t *state.Task) {
 		switch j, ok := s.RecordAt(r.E, at.At(number), t.Loop, t.Iteration); {
 		case !ok || !j.Open():
 		case s.NodeOf(r.E, j.Node).Kind == def.ExclusiveJoin:
-			r.Joins = AddSorted(r.Joins, j.ID.Serial)
+			r.Joins = state.AddSorted(r.Joins, j.ID.Serial)
 		default:
 			countMember(s, r, s.Tasks.Mut(j), t, n.Permissive)
 		}
@@ -137,7 +137,7 @@ func countMember(s *state.State, r *state.Run, j, member *state.Task, permissive
 	j.Join.Pending--
 	AddJoinMember(&j.Join, member, permissive)
 	if j.Join.Pending == 0 {
-		r.Joins = AddSorted(r.Joins, j.ID.Serial)
+		r.Joins = state.AddSorted(r.Joins, j.ID.Serial)
 	}
 }
 

@@ -255,5 +255,5 @@ func answerLoop(s *state.State, r *state.Run, t *state.Task, n *def.Node, a JobO
 	}
 	t.Loops.Verdict = VerdictOf(Truth(a.result))
 	rest(s, t)
-	r.Loops = AddSorted(r.Loops, t.ID.Serial)
+	r.Loops = state.AddSorted(r.Loops, t.ID.Serial)
 }

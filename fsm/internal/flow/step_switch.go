@@ -39,7 +39,7 @@ func makeSwitch(s *state.State, r *state.Run, t *state.Task, n *def.Node, depth 
 		t = InsertTask(s, r, t)
 		s.Bad.Put(t.ID, state.None{})
 		EmitTask(s, command.TaskFailed, t)
-		r.Fin = AddSorted(r.Fin, t.ID.Serial)
+		r.Fin = state.AddSorted(r.Fin, t.ID.Serial)
 		failDecision(s, r, t, n)
 	default:
 		t.End, t.Status = s.Now, types.TaskStatusCompleted
@@ -54,7 +54,7 @@ func makeSwitch(s *state.State, r *state.Run, t *state.Task, n *def.Node, depth 
 func takeList(s *state.State, r *state.Run, t *state.Task, n *def.Node, depth int) {
 	head := TakenList(t, n)
 	if head < 0 {
-		r.Batch = AddSorted(r.Batch, t.ID.Serial)
+		r.Batch = state.AddSorted(r.Batch, t.ID.Serial)
 		return
 	}
 	t = s.Tasks.Mut(t)
@@ -112,7 +112,7 @@ func TakenList(t *state.Task, n *def.Node) int32 {
 // afterSwitch passes on a SWITCH that took no list.
 func afterSwitch(s *state.State, r *state.Run, t *state.Task, n *def.Node) {
 	if n.Kind == def.Switch && !t.PassedOn {
-		r.Fin = AddSorted(r.Fin, t.ID.Serial)
+		r.Fin = state.AddSorted(r.Fin, t.ID.Serial)
 	}
 }
 

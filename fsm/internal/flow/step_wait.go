@@ -127,7 +127,7 @@ func FireReady(s *state.State, e *state.Execution, t *state.Task, n *def.Node) {
 			dispatch.EmitStateChange(s, def.OnStart, t)
 		}
 		dispatch.ArmTask(s, t)
-		r.Batch = AddSorted(r.Batch, t.ID.Serial)
+		r.Batch = state.AddSorted(r.Batch, t.ID.Serial)
 		Leave(s, r)
 	default: // a WAIT
 		r := Enter(s, e)
@@ -159,7 +159,7 @@ func awaitedText(n *def.Node) string {
 // awaitWebhook lets a new record wait for a delivery that fits its matches. One without
 // any waits for an update.
 func awaitWebhook(s *state.State, r *state.Run, t *state.Task) {
-	l, failure := dispatch.SubscriptionOf(t.Input.Bytes())
+	l, failure := state.SubscriptionOf(t.Input.Bytes())
 	switch {
 	case failure != "":
 		FailInline(s, r, t, types.TaskStatusFailedTerminal, failure)

@@ -245,7 +245,7 @@ func addTask(s *state.State, r *state.Run, t *state.Task, n *def.Node) {
 	}
 	dispatch.EnterPlace(s, t)
 	if t.Place != state.PlaceDelayed && !RunsOnWorker(t, n) { // else nothing is to be done now but by a worker
-		r.Batch = AddSorted(r.Batch, t.ID.Serial)
+		r.Batch = state.AddSorted(r.Batch, t.ID.Serial)
 	}
 }
 

@@ -37,7 +37,7 @@ func EndTask(s *state.State, r *state.Run, t *state.Task, status types.TaskStatu
 	if !status.Successful() {
 		s.Bad.Put(t.ID, state.None{})
 	}
-	r.Fin = AddSorted(r.Fin, t.ID.Serial)
+	r.Fin = state.AddSorted(r.Fin, t.ID.Serial)
 	build.RetainForAttempt(s, r.E, t)
 	r.NoteEnded(t)
 	return t

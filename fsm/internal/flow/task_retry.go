@@ -166,7 +166,7 @@ func retryTask(s *state.State, r *state.Run, old *state.Task, n *def.Node, tt *d
 	}
 	dispatch.EnterPlace(s, t)
 	if t.Place != state.PlaceDelayed || RunsOnWorker(t, n) {
-		r.Batch = AddSorted(r.Batch, t.ID.Serial)
+		r.Batch = state.AddSorted(r.Batch, t.ID.Serial)
 	}
 }
 

@@ -60,7 +60,7 @@ func Advance(s *state.State, c *command.AdvanceFunction) (command.Result, *comma
 	recordClock(s, e, c)
 	if e.Status == types.Paused {
 		suspend(s, fn)
-		r.Batch = flow.AddSorted(r.Batch, fn.ID.Serial) // held until the execution is resumed, which wakes the function
+		r.Batch = state.AddSorted(r.Batch, fn.ID.Serial) // held until the execution is resumed, which wakes the function
 		flow.Leave(s, r)
 		*res.Advance = command.Advanced{Entries: e.Function.Entries, Released: true}
 		return res, nil
@@ -267,7 +267,7 @@ func suspend(s *state.State, t *state.Task) {
 // wakeUnlessPaused wakes a suspended function now, or when its execution is resumed.
 func wakeUnlessPaused(s *state.State, r *state.Run, fn *state.Task) {
 	if r.E.Status == types.Paused {
-		r.Batch = flow.AddSorted(r.Batch, fn.ID.Serial)
+		r.Batch = state.AddSorted(r.Batch, fn.ID.Serial)
 		return
 	}
 	flow.WakeFunction(s, r, fn)

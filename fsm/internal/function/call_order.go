@@ -30,7 +30,7 @@ func StartNextCall(s *state.State, i state.Item) (again bool) {
 	s.CallOrder.Put(next, state.CallActive)
 	if t, ok := s.FindTask(next.Task); ok && !s.ExecOf(t).Over(t) {
 		r := flow.Enter(s, s.ExecOf(t))
-		r.Batch = flow.AddSorted(r.Batch, t.ID.Serial)
+		r.Batch = state.AddSorted(r.Batch, t.ID.Serial)
 		flow.Leave(s, r)
 	}
 	return false

@@ -268,7 +268,7 @@ func activate(s *state.State, r *state.Run, t *state.Task) {
 		dispatch.EmitStateChange(s, def.OnStart, t)
 	}
 	flow.EmitTask(s, command.TaskProgressed, t)
-	r.Batch = flow.AddSorted(r.Batch, t.ID.Serial)
+	r.Batch = state.AddSorted(r.Batch, t.ID.Serial)
 }
 
 // refuseInactiveUpdate rejects an UpdateTask for an inactive attempt. An ordinary parked call accepts a final outcome.

@@ -64,7 +64,7 @@ func parkPossibleRepeat(s *state.State, r *state.Run, t *state.Task) {
 	flow.ListParkedCall(s, r, t)
 	flow.EmitTask(s, command.TaskProgressed, t)
 	if !command.IsStepKind(c.Kind) { // It enters CallOrder, so that later calls to its target cannot overtake it.
-		r.Batch = flow.AddSorted(r.Batch, t.ID.Serial)
+		r.Batch = state.AddSorted(r.Batch, t.ID.Serial)
 	}
 }
 

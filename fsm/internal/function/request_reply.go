@@ -130,7 +130,7 @@ func rejectPayload(s *state.State, r *state.Run, t *state.Task, reason string, k
 	case t.Ready != 0 && t.Ready <= s.Now && (!kept || next.At >= t.Ready): // a flood must not extend the deadline
 		flow.EndWait(s, r, t, s.NodeOf(r.E, t.Node))
 	default:
-		if r.Batch = flow.AddSorted(r.Batch, t.ID.Serial); c.Kind == def.CallRequest {
+		if r.Batch = state.AddSorted(r.Batch, t.ID.Serial); c.Kind == def.CallRequest {
 			flow.AwaitSignal(s, r, t)
 		}
 	}

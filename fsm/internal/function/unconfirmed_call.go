@@ -43,7 +43,7 @@ func noteResult(s *state.State, e *state.Execution, t *state.Task) {
 // noteUnconfirmed remembers a call whose outcome the function will not learn. It keeps the newest calls.
 func noteUnconfirmed(s *state.State, e *state.Execution, t *state.Task) {
 	if x := e.Function; mayLeaveEffect(s, e, t) {
-		ids := flow.AddSorted(slices.Clone(x.Unconfirmed), t.Node.Fragment)
+		ids := state.AddSorted(slices.Clone(x.Unconfirmed), t.Node.Fragment)
 		x.Unconfirmed = ids[max(0, len(ids)-state.MaxListedCalls):]
 	}
 }
@@ -59,7 +59,7 @@ func noteSkippedResults(s *state.State, e *state.Execution, notes []command.Call
 			continue
 		}
 		if t.Entry > x.Acted || slices.Contains(x.Skipped, t.Node.Fragment) {
-			ids = flow.AddSorted(ids, t.Node.Fragment)
+			ids = state.AddSorted(ids, t.Node.Fragment)
 		}
 	}
 	x.Skipped = ids
@@ -83,7 +83,7 @@ func unconfirmedCalls(s *state.State, e *state.Execution) []uint32 {
 	s.Spend(flow.CountExtraRows(s, r) / effects.RowsPerUnit)
 	ids := slices.Clone(x.Unconfirmed)
 	for _, id := range append(found, x.Skipped...) {
-		ids = flow.AddSorted(ids, id)
+		ids = state.AddSorted(ids, id)
 	}
 	return ids[max(0, len(ids)-state.MaxListedCalls):]
 }

@@ -110,7 +110,7 @@ func ExecutionSummary(s *state.State, e *state.Execution) ExecutionInfo {
 	i := ExecutionInfo{
 		ID: e.ID, Definition: p.Name, Version: p.Version, Status: e.Status, Reason: e.Reason,
 		Created: e.Created, Updated: e.Updated, Ended: e.EndTime, Correlation: e.Corr, Priority: int32(e.Priority),
-		CreatedBy: e.CreatedBy, Key: e.IdempotencyKey, Parent: e.Parent, Tasks: RecordCount(s, e), Jobs: int(e.Jobs),
+		CreatedBy: e.CreatedBy, Key: e.IdempotencyKey, Parent: e.Parent, Tasks: s.RecordCount(e), Jobs: int(e.Jobs),
 		Source: p.Source, Domains: e.Domains, Event: e.Event, Revived: e.LastRetried, StartedBy: e.StartedBy,
 		Function: e.Function != nil, Canceling: e.Canceled(), Compensating: e.Compensating() || e.Stopping(), Compensated: e.Compensated(),
 		FailedCompensations: listedCompensations(e), Build: e.Build(), ForwardOnly: e.ForwardOnly(),
@@ -184,18 +184,4 @@ func FailedSteps(s *state.State, e *state.Execution) (refs, names []string) {
 		}
 	}
 	return refs, names
-}
-
-// RecordCount returns the number of tasks of an execution that are not hidden.
-func RecordCount(s *state.State, e *state.Execution) int {
-	if e.Revival != nil && e.Revival.Partial() { // what is gone lies between what is left
-		n := 0
-		for range s.RecordsOf(e, 0) {
-			n++
-		}
-		return n
-	}
-	t := s.Tasks
-	hidden := t.Rank(types.TaskID{Exec: e.ID, Serial: e.HideTo}) - t.Rank(types.TaskID{Exec: e.ID, Serial: e.HideFrom})
-	return t.Rank(types.TaskID{Exec: e.ID, Serial: 1<<32 - 1}) - t.Rank(types.TaskID{Exec: e.ID}) - hidden
 }

@@ -214,7 +214,7 @@ func (x *TaskSubject) document(d state.Data) search.Value {
 func (x *TaskSubject) Size() int {
 	n := x.T.Input.FullSize() + x.T.Output.Size()
 	if x.T.Output.Kind > state.DataRaw {
-		n += search.SizeUnit * RecordCount(x.S, x.E)
+		n += search.SizeUnit * x.S.RecordCount(x.E)
 	}
 	return n
 }

@@ -79,7 +79,7 @@ func SelectCalls(s *state.State, c *state.Change) *command.Rejection {
 		if !hasRetriableFailure(s, t) {
 			return command.BadField("calls", "the function has received no error from ", command.Quote(ref), ", which is ", t.Status.String(), "; only failed calls can be selected")
 		}
-		selected, c.Retry.Named = append(selected, t.ID.Serial), flow.AddSorted(c.Retry.Named, t.ID.Serial)
+		selected, c.Retry.Named = append(selected, t.ID.Serial), state.AddSorted(c.Retry.Named, t.ID.Serial)
 	}
 	slices.Sort(selected)
 	c.Retry.Selected = slices.Compact(selected)

@@ -29,7 +29,7 @@ func refill(s *state.State, r *state.Run, t *state.Task) {
 			flow.PassOn(s, r, t, n)
 		}
 	case !t.PassedOn:
-		r.Fin = flow.AddSorted(r.Fin, t.ID.Serial)
+		r.Fin = state.AddSorted(r.Fin, t.ID.Serial)
 	case n.Kind == def.DynamicFork:
 		flow.RefillMembers(s, r, t, n)
 	case n.Kind == def.Fork:
@@ -51,17 +51,17 @@ func refillOpen(s *state.State, r *state.Run, t *state.Task, n *def.Node) {
 	switch n.Kind {
 	case def.Join:
 		if t.Join.Pending == 0 {
-			r.Joins = flow.AddSorted(r.Joins, t.ID.Serial)
+			r.Joins = state.AddSorted(r.Joins, t.ID.Serial)
 		}
 	case def.ExclusiveJoin:
-		r.Joins = flow.AddSorted(r.Joins, t.ID.Serial)
+		r.Joins = state.AddSorted(r.Joins, t.ID.Serial)
 	case def.DoWhile:
 		if t.Loops.Cur == 0 {
-			r.Batch = flow.AddSorted(r.Batch, t.ID.Serial)
+			r.Batch = state.AddSorted(r.Batch, t.ID.Serial)
 			return
 		}
 		flow.MakeTask(s, r, t.Node.At(n.Heads[0]), t.ID.Serial, t.Loops.Cur)
-		r.Loops = flow.AddSorted(r.Loops, t.ID.Serial)
+		r.Loops = state.AddSorted(r.Loops, t.ID.Serial)
 	}
 }
 

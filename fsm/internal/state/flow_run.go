@@ -43,6 +43,18 @@ func (r *Run) NoteEnded(t *Task) {
 	}
 }
 
+// AddSorted puts a serial into an ascending list without repeats.
+func AddSorted(list []uint32, s uint32) []uint32 {
+	if n := len(list); n == 0 || list[n-1] < s {
+		return append(list, s)
+	}
+	i, found := slices.BinarySearch(list, s)
+	if found {
+		return list
+	}
+	return slices.Insert(list, i, s)
+}
+
 // WithoutSerial removes a serial from an ascending list, in place.
 func WithoutSerial(list []uint32, serial uint32) []uint32 {
 	if i, found := slices.BinarySearch(list, serial); found {

@@ -212,6 +212,20 @@ func (s *State) NoDomain(name string) bool {
 	return name == "NO_DOMAIN" // version 1 took all others for domains
 }
 
+// DomainFor returns the comma-separated domains for a task type. It falls back to those for "*", and then to "".
+func DomainFor(ds []command.Domain, taskType string) string {
+	all := ""
+	for _, d := range ds {
+		if d.Type == taskType && command.TrimBlanks(d.Domain) != "" {
+			return d.Domain
+		}
+		if d.Type == "*" {
+			all = d.Domain
+		}
+	}
+	return all
+}
+
 // NextDomain takes the first domain off a comma list.
 func NextDomain(list string) (first, rest string) {
 	for i := 0; i < len(list); i++ {

@@ -99,5 +99,17 @@ func (e *Execution) Borrows() bool { return e.Links != nil && e.Links.Permit.Bor
 // LoanOf returns the key under which the table Parked lists the descendants that share a lender's permit.
 func LoanOf(lender types.ExecID) LimitKey { return LimitKey(command.Join("\xfb", lender.String())) }
 
+// LoanKey returns the row of an execution at its lender, and whether it has one.
+func (e *Execution) LoanKey() (ParkedKey, bool) {
+	switch p := e.Linked().Permit; {
+	case p.Lender.IsZero():
+		return ParkedKey{}, false
+	case p.Borrowed:
+		return ParkedKey{Limit: LoanOf(p.Lender), Holds: true}, true
+	default:
+		return ParkedKey{Limit: LoanOf(p.Lender) + e.Quota, Turn: e.QuotaTurn}, true
+	}
+}
+
 // NeverQueues reports whether e is stopping or undoing work. It takes a permit at once, even above the limit.
 func (e *Execution) NeverQueues() bool { return e.Undoes || e.Canceling() }

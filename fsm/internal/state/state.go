@@ -6,7 +6,6 @@ import (
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
-	"github.com/pawlhq/pawl/fsm/internal/dedup"
 	"github.com/pawlhq/pawl/fsm/search"
 	"github.com/pawlhq/pawl/fsm/store"
 	"github.com/pawlhq/pawl/fsm/types"
@@ -27,7 +26,7 @@ type State struct {
 	Callbacks *Callbacks
 
 	// Derived look-ups, like those of NamespaceData.
-	RequestIDs dedup.Index
+	RequestIDs RequestIndex
 	CallPlans  map[CallPlanKey]*def.Plan
 
 	Out     *Applied
@@ -136,7 +135,7 @@ type scratch struct {
 	Left     int // units that commands may still spend
 	Steps    int // of them or of Work: what the item at hand may still spend
 	Soon     []Item
-	Answers  dedup.List
+	Answers  answerList
 	Events   []command.Event // room for those of Applied, as the next
 	Ends     []End
 	Spans    []Span
@@ -274,12 +273,3 @@ func (s *State) Guarded(f func() *command.Rejection) (refused *command.Rejection
 // OnFault makes Apply call f with the value of each panic that it is about to roll back. The stack of the panic is
 // still intact during the call. f must not change State.
 func (s *State) OnFault(f func(v any)) { s.Fault = f }
-
-// StoredAnswers returns the number of answers that State keeps for repeated requests. It is valid only between entries.
-func (s *State) StoredAnswers() int {
-	n := s.Requests.Len()
-	if last, list, ok := s.Answers.Min(); ok {
-		n += list.Len() + int(s.NextRequest-last)
-	}
-	return n
-}

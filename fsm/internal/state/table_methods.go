@@ -7,7 +7,6 @@ import (
 
 	"github.com/pawlhq/pawl/fsm/access"
 	"github.com/pawlhq/pawl/fsm/command"
-	"github.com/pawlhq/pawl/fsm/internal/dedup"
 	"github.com/pawlhq/pawl/fsm/store"
 	"github.com/pawlhq/pawl/fsm/table"
 	"github.com/pawlhq/pawl/fsm/types"
@@ -103,7 +102,7 @@ func (t *agendaTable) scan(r table.Range, k uint64, yield func(uint64, *Item) bo
 func (t *answerTable) Len() int { return table.Len(&t.Tree) }
 
 // Get returns the value of a key, and whether there is one.
-func (t *answerTable) Get(k uint64) (dedup.List, bool) { return table.Get(&t.Tree, k) }
+func (t *answerTable) Get(k uint64) (answerList, bool) { return table.Get(&t.Tree, k) }
 
 // Has reports whether a key exists.
 func (t *answerTable) Has(k uint64) bool { return table.Has(&t.Tree, k) }
@@ -112,33 +111,33 @@ func (t *answerTable) Has(k uint64) bool { return table.Has(&t.Tree, k) }
 func (t *answerTable) Rank(k uint64) int { return table.Rank(&t.Tree, k) }
 
 // Min returns the first row, and whether there is one.
-func (t *answerTable) Min() (uint64, dedup.List, bool) { return table.Min(&t.Tree) }
+func (t *answerTable) Min() (uint64, answerList, bool) { return table.Min(&t.Tree) }
 
 // Max returns the last row, and whether there is one.
-func (t *answerTable) Max() (uint64, dedup.List, bool) { return table.Max(&t.Tree) }
+func (t *answerTable) Max() (uint64, answerList, bool) { return table.Max(&t.Tree) }
 
 // All yields all rows in ascending order. The loop must not change the table.
-func (t *answerTable) All() iter.Seq2[uint64, dedup.List] {
-	return func(yield func(uint64, dedup.List) bool) { t.scan(table.RangeAll, *new(uint64), yield) }
+func (t *answerTable) All() iter.Seq2[uint64, answerList] {
+	return func(yield func(uint64, answerList) bool) { t.scan(table.RangeAll, *new(uint64), yield) }
 }
 
 // From is like All, but starts at k.
-func (t *answerTable) From(k uint64) iter.Seq2[uint64, dedup.List] {
-	return func(yield func(uint64, dedup.List) bool) { t.scan(table.RangeFrom, k, yield) }
+func (t *answerTable) From(k uint64) iter.Seq2[uint64, answerList] {
+	return func(yield func(uint64, answerList) bool) { t.scan(table.RangeFrom, k, yield) }
 }
 
 // Backward is like All, in descending order.
-func (t *answerTable) Backward() iter.Seq2[uint64, dedup.List] {
-	return func(yield func(uint64, dedup.List) bool) { t.scan(table.RangeBackward, *new(uint64), yield) }
+func (t *answerTable) Backward() iter.Seq2[uint64, answerList] {
+	return func(yield func(uint64, answerList) bool) { t.scan(table.RangeBackward, *new(uint64), yield) }
 }
 
 // Before is like All for the keys before k, in descending order.
-func (t *answerTable) Before(k uint64) iter.Seq2[uint64, dedup.List] {
-	return func(yield func(uint64, dedup.List) bool) { t.scan(table.RangeBefore, k, yield) }
+func (t *answerTable) Before(k uint64) iter.Seq2[uint64, answerList] {
+	return func(yield func(uint64, answerList) bool) { t.scan(table.RangeBefore, k, yield) }
 }
 
 //go:noinline
-func (t *answerTable) scan(r table.Range, k uint64, yield func(uint64, dedup.List) bool) {
+func (t *answerTable) scan(r table.Range, k uint64, yield func(uint64, answerList) bool) {
 	table.Scan(&t.Tree, r, k, yield)
 }
 
@@ -2805,44 +2804,44 @@ func (t *receiverTable) scan(r table.Range, k ReceiverKey, yield func(ReceiverKe
 func (t *requestAgeTable) Len() int { return table.Len(&t.Tree) }
 
 // Get returns the value of a key, and whether there is one.
-func (t *requestAgeTable) Get(k dedup.Age) (command.RequestID, bool) { return table.Get(&t.Tree, k) }
+func (t *requestAgeTable) Get(k RequestAge) (command.RequestID, bool) { return table.Get(&t.Tree, k) }
 
 // Has reports whether a key exists.
-func (t *requestAgeTable) Has(k dedup.Age) bool { return table.Has(&t.Tree, k) }
+func (t *requestAgeTable) Has(k RequestAge) bool { return table.Has(&t.Tree, k) }
 
 // Rank returns the number of keys before k.
-func (t *requestAgeTable) Rank(k dedup.Age) int { return table.Rank(&t.Tree, k) }
+func (t *requestAgeTable) Rank(k RequestAge) int { return table.Rank(&t.Tree, k) }
 
 // Min returns the first row, and whether there is one.
-func (t *requestAgeTable) Min() (dedup.Age, command.RequestID, bool) { return table.Min(&t.Tree) }
+func (t *requestAgeTable) Min() (RequestAge, command.RequestID, bool) { return table.Min(&t.Tree) }
 
 // Max returns the last row, and whether there is one.
-func (t *requestAgeTable) Max() (dedup.Age, command.RequestID, bool) { return table.Max(&t.Tree) }
+func (t *requestAgeTable) Max() (RequestAge, command.RequestID, bool) { return table.Max(&t.Tree) }
 
 // All yields all rows in ascending order. The loop must not change the table.
-func (t *requestAgeTable) All() iter.Seq2[dedup.Age, command.RequestID] {
-	return func(yield func(dedup.Age, command.RequestID) bool) { t.scan(table.RangeAll, *new(dedup.Age), yield) }
+func (t *requestAgeTable) All() iter.Seq2[RequestAge, command.RequestID] {
+	return func(yield func(RequestAge, command.RequestID) bool) { t.scan(table.RangeAll, *new(RequestAge), yield) }
 }
 
 // From is like All, but starts at k.
-func (t *requestAgeTable) From(k dedup.Age) iter.Seq2[dedup.Age, command.RequestID] {
-	return func(yield func(dedup.Age, command.RequestID) bool) { t.scan(table.RangeFrom, k, yield) }
+func (t *requestAgeTable) From(k RequestAge) iter.Seq2[RequestAge, command.RequestID] {
+	return func(yield func(RequestAge, command.RequestID) bool) { t.scan(table.RangeFrom, k, yield) }
 }
 
 // Backward is like All, in descending order.
-func (t *requestAgeTable) Backward() iter.Seq2[dedup.Age, command.RequestID] {
-	return func(yield func(dedup.Age, command.RequestID) bool) {
-		t.scan(table.RangeBackward, *new(dedup.Age), yield)
+func (t *requestAgeTable) Backward() iter.Seq2[RequestAge, command.RequestID] {
+	return func(yield func(RequestAge, command.RequestID) bool) {
+		t.scan(table.RangeBackward, *new(RequestAge), yield)
 	}
 }
 
 // Before is like All for the keys before k, in descending order.
-func (t *requestAgeTable) Before(k dedup.Age) iter.Seq2[dedup.Age, command.RequestID] {
-	return func(yield func(dedup.Age, command.RequestID) bool) { t.scan(table.RangeBefore, k, yield) }
+func (t *requestAgeTable) Before(k RequestAge) iter.Seq2[RequestAge, command.RequestID] {
+	return func(yield func(RequestAge, command.RequestID) bool) { t.scan(table.RangeBefore, k, yield) }
 }
 
 //go:noinline
-func (t *requestAgeTable) scan(r table.Range, k dedup.Age, yield func(dedup.Age, command.RequestID) bool) {
+func (t *requestAgeTable) scan(r table.Range, k RequestAge, yield func(RequestAge, command.RequestID) bool) {
 	table.Scan(&t.Tree, r, k, yield)
 }
 
@@ -2850,7 +2849,7 @@ func (t *requestAgeTable) scan(r table.Range, k dedup.Age, yield func(dedup.Age,
 func (t *requestTable) Len() int { return table.Len(&t.Tree) }
 
 // Get returns the value of a key, and whether there is one.
-func (t *requestTable) Get(k command.RequestID) (dedup.Answer, bool) { return table.Get(&t.Tree, k) }
+func (t *requestTable) Get(k command.RequestID) (Answer, bool) { return table.Get(&t.Tree, k) }
 
 // Has reports whether a key exists.
 func (t *requestTable) Has(k command.RequestID) bool { return table.Has(&t.Tree, k) }
@@ -2859,37 +2858,37 @@ func (t *requestTable) Has(k command.RequestID) bool { return table.Has(&t.Tree,
 func (t *requestTable) Rank(k command.RequestID) int { return table.Rank(&t.Tree, k) }
 
 // Min returns the first row, and whether there is one.
-func (t *requestTable) Min() (command.RequestID, dedup.Answer, bool) { return table.Min(&t.Tree) }
+func (t *requestTable) Min() (command.RequestID, Answer, bool) { return table.Min(&t.Tree) }
 
 // Max returns the last row, and whether there is one.
-func (t *requestTable) Max() (command.RequestID, dedup.Answer, bool) { return table.Max(&t.Tree) }
+func (t *requestTable) Max() (command.RequestID, Answer, bool) { return table.Max(&t.Tree) }
 
 // All yields all rows in ascending order. The loop must not change the table.
-func (t *requestTable) All() iter.Seq2[command.RequestID, dedup.Answer] {
-	return func(yield func(command.RequestID, dedup.Answer) bool) {
+func (t *requestTable) All() iter.Seq2[command.RequestID, Answer] {
+	return func(yield func(command.RequestID, Answer) bool) {
 		t.scan(table.RangeAll, *new(command.RequestID), yield)
 	}
 }
 
 // From is like All, but starts at k.
-func (t *requestTable) From(k command.RequestID) iter.Seq2[command.RequestID, dedup.Answer] {
-	return func(yield func(command.RequestID, dedup.Answer) bool) { t.scan(table.RangeFrom, k, yield) }
+func (t *requestTable) From(k command.RequestID) iter.Seq2[command.RequestID, Answer] {
+	return func(yield func(command.RequestID, Answer) bool) { t.scan(table.RangeFrom, k, yield) }
 }
 
 // Backward is like All, in descending order.
-func (t *requestTable) Backward() iter.Seq2[command.RequestID, dedup.Answer] {
-	return func(yield func(command.RequestID, dedup.Answer) bool) {
+func (t *requestTable) Backward() iter.Seq2[command.RequestID, Answer] {
+	return func(yield func(command.RequestID, Answer) bool) {
 		t.scan(table.RangeBackward, *new(command.RequestID), yield)
 	}
 }
 
 // Before is like All for the keys before k, in descending order.
-func (t *requestTable) Before(k command.RequestID) iter.Seq2[command.RequestID, dedup.Answer] {
-	return func(yield func(command.RequestID, dedup.Answer) bool) { t.scan(table.RangeBefore, k, yield) }
+func (t *requestTable) Before(k command.RequestID) iter.Seq2[command.RequestID, Answer] {
+	return func(yield func(command.RequestID, Answer) bool) { t.scan(table.RangeBefore, k, yield) }
 }
 
 //go:noinline
-func (t *requestTable) scan(r table.Range, k command.RequestID, yield func(command.RequestID, dedup.Answer) bool) {
+func (t *requestTable) scan(r table.Range, k command.RequestID, yield func(command.RequestID, Answer) bool) {
 	table.Scan(&t.Tree, r, k, yield)
 }
 

@@ -3,7 +3,6 @@ package state
 import (
 	"github.com/pawlhq/pawl/fsm/access"
 	"github.com/pawlhq/pawl/fsm/command"
-	"github.com/pawlhq/pawl/fsm/internal/dedup"
 	"github.com/pawlhq/pawl/fsm/store"
 	"github.com/pawlhq/pawl/fsm/types"
 )
@@ -18,7 +17,7 @@ type (
 		*store.Records[uint64, Item, *Item]
 	}
 	answerTable struct {
-		*store.Rows[uint64, dedup.List]
+		*store.Rows[uint64, answerList]
 	}
 	apiTokenTable struct {
 		*store.Rows[access.TokenID, access.Token]
@@ -166,10 +165,10 @@ type (
 		*store.Rows[ReceiverKey, Receiver]
 	}
 	requestAgeTable struct {
-		*store.Rows[dedup.Age, command.RequestID]
+		*store.Rows[RequestAge, command.RequestID]
 	}
 	requestTable struct {
-		*store.Rows[command.RequestID, dedup.Answer]
+		*store.Rows[command.RequestID, Answer]
 	}
 	retentionTable struct {
 		*store.Rows[RetentionKey, Retention]

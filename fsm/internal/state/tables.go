@@ -5,7 +5,6 @@ import (
 	"iter"
 
 	"github.com/pawlhq/pawl/fsm/command"
-	"github.com/pawlhq/pawl/fsm/internal/dedup"
 	"github.com/pawlhq/pawl/fsm/store"
 	"github.com/pawlhq/pawl/fsm/table"
 	"github.com/pawlhq/pawl/fsm/types"
@@ -33,12 +32,12 @@ type ClusterTables struct {
 
 // enter creates the tables in the set of the default namespace.
 func (t *ClusterTables) enter(set *store.Set) {
-	store.AddRows(set, 20, &t.Requests.Rows, dedup.CompareRequests, dedup.AnswerFields)
-	store.AddRows(set, 21, &t.RequestAges.Rows, dedup.CompareAges, dedup.AgeFields)
+	store.AddRows(set, 20, &t.Requests.Rows, compareRequest, requestFields)
+	store.AddRows(set, 21, &t.RequestAges.Rows, compareRequestAge, requestAgeFields)
 	store.AddRows(set, 47, &t.Members.Rows, compareNode, memberFields)
 	store.AddRows(set, 48, &t.Tokens.Rows, compareToken, tokenFields)
-	store.AddRows(set, 51, &t.Uploads.Rows, dedup.CompareRequests, uploadFields)
-	store.AddRows(set, 52, &t.Answers.Rows, cmp.Compare, dedup.ListFields)
+	store.AddRows(set, 51, &t.Uploads.Rows, compareRequest, uploadFields)
+	store.AddRows(set, 52, &t.Answers.Rows, cmp.Compare, answerListFields)
 	store.AddRows(set, 53, &t.Manifest.Rows, cmp.Compare, segmentFields)
 	store.AddRows(set, 54, &t.ArchiveChanges.Rows, cmp.Compare, archiveChangeFields)
 	store.AddRows(set, 57, &t.Seeds.Rows, cmp.Compare, idOffsetsFields)

@@ -54,6 +54,20 @@ func (s *State) RecordsOf(e *Execution, from uint32) iter.Seq[*Task] {
 	}
 }
 
+// RecordCount returns the number of tasks of an execution that are not hidden.
+func (s *State) RecordCount(e *Execution) int {
+	if e.Revival != nil && e.Revival.Partial() { // what is gone lies between what is left
+		n := 0
+		for range s.RecordsOf(e, 0) {
+			n++
+		}
+		return n
+	}
+	t := s.Tasks
+	hidden := t.Rank(types.TaskID{Exec: e.ID, Serial: e.HideTo}) - t.Rank(types.TaskID{Exec: e.ID, Serial: e.HideFrom})
+	return t.Rank(types.TaskID{Exec: e.ID, Serial: 1<<32 - 1}) - t.Rank(types.TaskID{Exec: e.ID}) - hidden
+}
+
 // HasNoTasks reports whether an execution has no task.
 func (s *State) HasNoTasks(e *Execution) bool {
 	for id := range s.Tasks.From(types.TaskID{Exec: e.ID}) {

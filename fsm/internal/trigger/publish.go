@@ -5,7 +5,6 @@ import (
 
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/expr"
-	"github.com/pawlhq/pawl/fsm/internal/dedup"
 	"github.com/pawlhq/pawl/fsm/internal/flow"
 	"github.com/pawlhq/pawl/fsm/internal/state"
 	"github.com/pawlhq/pawl/fsm/internal/stream"
@@ -84,7 +83,7 @@ func PayloadAsJSON(b []byte) []byte {
 // ExpireMessages deletes the oldest messages if they have expired or exceed maxPublished. It runs before the commands
 // of an entry and outside any savepoint, because a rollback cannot restore State.PublishedIDs.
 func ExpireMessages(s *state.State, commands int) {
-	for range 2*commands + dedup.ExpireSpare {
+	for range 2*commands + state.ExpireSpare {
 		n, m, ok := s.Published.Min()
 		if !ok || m.At > s.Now-keepPublished && s.Published.Len() <= maxPublished {
 			return

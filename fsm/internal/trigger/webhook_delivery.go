@@ -62,7 +62,7 @@ func wakeAll(s *state.State, d *state.Delivery, i *state.Item) (done bool) {
 func wake(s *state.State, d *state.Delivery, id types.TaskID, values string) {
 	t, _ := s.Tasks.Get(id)
 	e := s.ExecOf(t)
-	if l, _ := dispatch.SubscriptionOf(t.Input.Bytes()); l.Values != values || e.Over(t) || !WebhookAccepts(s, d, e) {
+	if l, _ := state.SubscriptionOf(t.Input.Bytes()); l.Values != values || e.Over(t) || !WebhookAccepts(s, d, e) {
 		return
 	}
 	output := d.Plain()
@@ -108,7 +108,7 @@ func EvaluatePaths(s *state.State, paths string, payload []byte) string {
 		if err != nil {
 			return ""
 		}
-		values = append(dispatch.AppendAlike(values, v.AppendJSON(nil)), '\n')
+		values = append(state.AppendAlike(values, v.AppendJSON(nil)), '\n')
 	}
 	return string(values)
 }

@@ -115,7 +115,7 @@ func Parked(s *state.State) error {
 			continue
 		}
 		n++
-		if k, ok := dispatch.LoanKey(e); ok {
+		if k, ok := e.LoanKey(); ok {
 			if n++; !loanIsValid(s, e, k) {
 				return state.InvariantError("execution ", id.String(), ": its loan does not match its lender")
 			}

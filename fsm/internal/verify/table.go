@@ -3,7 +3,6 @@ package verify
 import (
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/internal/admin"
-	"github.com/pawlhq/pawl/fsm/internal/dedup"
 	"github.com/pawlhq/pawl/fsm/internal/dispatch"
 	"github.com/pawlhq/pawl/fsm/internal/flow"
 	"github.com/pawlhq/pawl/fsm/internal/state"
@@ -201,7 +200,7 @@ func verifyBounds(s *state.State) error {
 		return state.InvariantError("an agenda item is numbered beyond the next")
 	case s.Requests.Len() != s.RequestAges.Len():
 		return state.InvariantError("requests and their ages differ in number")
-	case s.StoredAnswers() > dedup.MaxRequests+command.MaxCommands:
+	case s.StoredAnswers() > state.MaxRequests+command.MaxCommands:
 		return state.InvariantError("more requests are remembered than allowed")
 	}
 	return nil

@@ -90,7 +90,7 @@ func verifyReceivers(s *state.State) error {
 
 // verifyHook checks that a record that waits for a delivery is found by one.
 func verifyHook(s *state.State, t *state.Task) error {
-	l, failure := dispatch.SubscriptionOf(t.Input.Bytes())
+	l, failure := state.SubscriptionOf(t.Input.Bytes())
 	if failure == "" && l.Paths != "" && !s.Hooks.Has(l.Key(t.ID)) {
 		return state.InvariantError(t.ID.String(), ": waits for a webhook and is not found by one")
 	}

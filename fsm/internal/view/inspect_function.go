@@ -41,7 +41,7 @@ func (f *TaskFolder) WalkFunction(most int) {
 			f.Groups[g.Serial] = &TaskGroup{Fold: g.Fold}
 		}
 	}
-	f.folded = len(f.Shown) < render.RecordCount(f.S, f.E)
+	f.folded = len(f.Shown) < f.S.RecordCount(f.E)
 	slices.SortFunc(f.Shown, func(a, b *state.Task) int { return a.ID.Compare(b.ID) })
 }
 

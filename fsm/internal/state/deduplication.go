@@ -1,5 +1,4 @@
-// Package dedup encodes and indexes the stored results of requests, so that a repeated request is not applied again.
-package dedup
+package state
 
 import (
 	"bytes"
@@ -71,17 +70,15 @@ const (
 	ExpireSpare = 16
 )
 
-// Age orders the requests of before Version6 by when they were answered.
-type Age struct {
+// RequestAge orders the requests of before Version6 by when they were answered.
+type RequestAge struct {
 	N  uint64
 	At types.Millis
 }
 
-// CompareRequests orders request ids by their bytes.
-func CompareRequests(a, b command.RequestID) int { return bytes.Compare(a[:], b[:]) }
+func compareRequest(a, b command.RequestID) int { return bytes.Compare(a[:], b[:]) }
 
-// AnswerFields encodes or decodes a stored answer of before Version6.
-func AnswerFields(f *store.Codec, k *command.RequestID, a *Answer) {
+func requestFields(f *store.Codec, k *command.RequestID, a *Answer) {
 	f.Fixed(1, k[:])
 	store.Num(f, 2, &a.Content)
 	store.Num(f, 3, &a.Index)
@@ -93,20 +90,18 @@ func AnswerFields(f *store.Codec, k *command.RequestID, a *Answer) {
 	}
 }
 
-// CompareAges orders requests from the oldest to the newest.
-func CompareAges(a, b Age) int { return cmp.Compare(a.N, b.N) }
+func compareRequestAge(a, b RequestAge) int { return cmp.Compare(a.N, b.N) }
 
-// AgeFields encodes or decodes the age of a request.
-func AgeFields(f *store.Codec, k *Age, id *command.RequestID) {
+func requestAgeFields(f *store.Codec, k *RequestAge, id *command.RequestID) {
 	store.Num(f, 1, &k.N)
 	store.Signed(f, 2, &k.At)
 	f.Fixed(3, id[:])
 }
 
-// List holds the deduplication entries that one log entry produced. A busy node retains a million of them;
+// answerList holds the deduplication entries that one log entry produced. A busy node retains a million of them;
 // with one row each, they would take most of its memory and snapshots. Answers are numbered in order of arrival,
 // and the key of a list is the number of its last answer.
-type List struct {
+type answerList struct {
 	At    types.Millis
 	Index uint64 // index of the log entry
 	IDs   []byte // concatenated request ids
@@ -119,8 +114,7 @@ type List struct {
 
 const requestIDBytes = len(command.RequestID{})
 
-// ListFields encodes or decodes a List with its key.
-func ListFields(f *store.Codec, last *uint64, l *List) {
+func answerListFields(f *store.Codec, last *uint64, l *answerList) {
 	store.Num(f, 1, last)
 	store.Signed(f, 2, &l.At)
 	store.Num(f, 3, &l.Index)
@@ -132,7 +126,7 @@ func ListFields(f *store.Codec, last *uint64, l *List) {
 
 // answerFields encodes the index and the execution id as differences from those of the log entry, so the answer to
 // a start takes very few bytes.
-func (l *List) answerFields(f *store.Codec, a *Answer) {
+func (l *answerList) answerFields(f *store.Codec, a *Answer) {
 	own := types.NewExecID(l.Index+l.Counter, 0, l.Ordinal)
 	older, hi, lo := l.Index-a.Index, a.Exec.Hi^own.Hi, bits.RotateLeft64(a.Exec.Lo^own.Lo, 32)
 	if f.Reading() {
@@ -150,21 +144,19 @@ func (l *List) answerFields(f *store.Codec, a *Answer) {
 	}
 }
 
-// Len returns the number of answers.
-func (l *List) Len() int { return len(l.IDs) / requestIDBytes }
+func (l *answerList) Len() int { return len(l.IDs) / requestIDBytes }
 
-// Add appends the answer to a request.
-func (l *List) Add(id command.RequestID, a Answer) {
+func (l *answerList) Add(id command.RequestID, a Answer) {
 	f := store.Write(l.Rest)
 	f.Message(1, func(f *store.Codec) { l.answerFields(f, &a) })
 	l.IDs, l.Rest = append(l.IDs, id[:]...), f.Written()
 }
 
 // Cut truncates IDs and Rest to the given lengths in bytes.
-func (l *List) Cut(ids, rest int) { l.IDs, l.Rest = l.IDs[:ids], l.Rest[:rest] }
+func (l *answerList) Cut(ids, rest int) { l.IDs, l.Rest = l.IDs[:ids], l.Rest[:rest] }
 
 // Find returns the answer at offset behind from the end of the list, if it belongs to the request id.
-func (l *List) Find(behind int, id command.RequestID) (Answer, bool) {
+func (l *answerList) Find(behind int, id command.RequestID) (Answer, bool) {
 	at := l.Len() - 1 - behind
 	if at < 0 || command.RequestID(l.IDs[at*requestIDBytes:]) != id {
 		return Answer{}, false
@@ -182,7 +174,7 @@ func (l *List) Find(behind int, id command.RequestID) (Answer, bool) {
 }
 
 // Numbered returns the request ids with their answer numbers.
-func (l *List) Numbered(last uint64) iter.Seq2[uint64, command.RequestID] {
+func (l *answerList) Numbered(last uint64) iter.Seq2[uint64, command.RequestID] {
 	return func(yield func(uint64, command.RequestID) bool) {
 		for i := range l.Len() {
 			if !yield(last-uint64(l.Len()-1-i), command.RequestID(l.IDs[i*requestIDBytes:])) {
@@ -192,20 +184,20 @@ func (l *List) Numbered(last uint64) iter.Seq2[uint64, command.RequestID] {
 	}
 }
 
-// Index maps request ids to the low 32 bits of their answer numbers. That is enough, because far fewer than
+// RequestIndex maps request ids to the low 32 bits of their answer numbers. That is enough, because far fewer than
 // 2^32 answers are retained. The zero value is empty.
-type Index struct {
+type RequestIndex struct {
 	ByHash map[uint32]uint32
 	Others map[command.RequestID]uint32 // ids with a hash collision: one in thousands
 }
 
-// HashRequestID returns the key of a request id in Index.ByHash.
+// HashRequestID returns the key of a request id in RequestIndex.ByHash.
 func HashRequestID(id command.RequestID) uint32 { return uint32(store.HashPayload(id[:])) }
 
 // Add indexes the answer number n of a request.
-func (x *Index) Add(id command.RequestID, n uint64) {
+func (x *RequestIndex) Add(id command.RequestID, n uint64) {
 	if x.ByHash == nil {
-		*x = Index{map[uint32]uint32{}, map[command.RequestID]uint32{}}
+		*x = RequestIndex{map[uint32]uint32{}, map[command.RequestID]uint32{}}
 	}
 	h := HashRequestID(id)
 	if _, taken := x.ByHash[h]; taken {
@@ -216,9 +208,18 @@ func (x *Index) Add(id command.RequestID, n uint64) {
 }
 
 // Remove deletes the entry of a request whose answer number is n.
-func (x *Index) Remove(id command.RequestID, n uint64) {
+func (x *RequestIndex) Remove(id command.RequestID, n uint64) {
 	if h := HashRequestID(id); x.ByHash[h] == uint32(n) {
 		delete(x.ByHash, h)
 	}
 	delete(x.Others, id)
+}
+
+// StoredAnswers returns the number of answers that State keeps for repeated requests. It is valid only between entries.
+func (s *State) StoredAnswers() int {
+	n := s.Requests.Len()
+	if last, list, ok := s.Answers.Min(); ok {
+		n += list.Len() + int(s.NextRequest-last)
+	}
+	return n
 }
