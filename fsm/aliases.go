@@ -1211,6 +1211,9 @@ type RecordDenials = command.RecordDenials
 // RecordOperation is [command.RecordOperation].
 type RecordOperation = command.RecordOperation
 
+// RecordBlockedWorker is [command.RecordBlockedWorker].
+type RecordBlockedWorker = command.RecordBlockedWorker
+
 // RecordProgram is [command.RecordProgram].
 type RecordProgram = command.RecordProgram
 
@@ -1315,6 +1318,9 @@ const ReturnExisting = command.ReturnExisting
 
 // ReturnLease is [command.ReturnLease].
 type ReturnLease = command.ReturnLease
+
+// ReturnsRestartPollTimeouts is [command.ReturnsRestartPollTimeouts].
+const ReturnsRestartPollTimeouts = command.ReturnsRestartPollTimeouts
 
 // RevokeTokens is [command.RevokeTokens].
 type RevokeTokens = command.RevokeTokens
@@ -1657,6 +1663,9 @@ const Version18 = command.Version18
 
 // Version19 is [command.Version19].
 const Version19 = command.Version19
+
+// Version20 is [command.Version20].
+const Version20 = command.Version20
 
 // Version2 is [command.Version2].
 const Version2 = command.Version2

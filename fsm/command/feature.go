@@ -129,3 +129,5 @@ const Namespaces = Version19
 
 // FeatureNamespaces covers the commands that manage namespaces.
 var FeatureNamespaces = &Feature{Namespaces, "namespaces are unavailable until all nodes are upgraded"}
+
+var featureBlockedWorkers = &Feature{ReturnsRestartPollTimeouts, "blocked workers are recorded only after all nodes are upgraded"}

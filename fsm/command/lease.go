@@ -164,11 +164,13 @@ type LeaseNotice struct {
 	Dropped bool
 }
 
-// ReturnLease gives back a lease that never reached its worker: the task is ready
-// again at its old place.
+// ReturnLease ends the lease of a task that its worker has not started. The task keeps its position in its queue.
 type ReturnLease struct {
 	Task  types.TaskID
 	Lease Lease
+	// ByWorker means that the worker received the task, but could not start it. The task's poll timeout then restarts.
+	// The sender omits it before ReturnsRestartPollTimeouts.
+	ByWorker bool
 }
 
 func (c *ReturnLease) tasks() taskRefs { return taskRefs{ID: c.Task} }
@@ -176,6 +178,7 @@ func (c *ReturnLease) tasks() taskRefs { return taskRefs{ID: c.Task} }
 func (c *ReturnLease) fields(f *store.Codec) {
 	TaskIDField(f, 1, &c.Task)
 	store.Num(f, 2, &c.Lease)
+	f.Flag(3, &c.ByWorker)
 }
 
 func (c *ReturnLease) validate() *Rejection {

@@ -138,6 +138,7 @@ var Table = [...]Declaration{
 	200: {empty[CreateNamespace], InCluster, FeatureNamespaces, urgent, AddsMetadata, NoTasks, NotMasked, Audit{OfAccess, "namespace.create"}},
 	201: {empty[UpdateNamespace], InCluster, FeatureNamespaces, urgent, NoGrowth, NoTasks, NotMasked, Audit{OfAccess, "namespace.update"}},
 	202: {empty[DeleteNamespace], InCluster, FeatureNamespaces, urgent, NoGrowth, NoTasks, NotMasked, Audit{OfAccess, "namespace.delete"}},
+	210: {empty[RecordBlockedWorker], InNamespace, featureBlockedWorkers, urgent, NoGrowth, NoTasks, NotMasked, notAudited},
 }
 
 // Declaration holds the properties of a command type. No zero value is valid, so "none" must be stated too.

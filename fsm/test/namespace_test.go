@@ -252,6 +252,7 @@ func TestGrantsAndAccountsStayInTheirNamespace(t *testing.T) {
 
 func TestBytesOfNamespacesAreForEver(t *testing.T) {
 	w := newTwinWithSecret(t, 1)
+	w.a.Version, w.b.Version = command.Namespaces, command.Namespaces // The recorded rows include the version.
 	w.in(w.createNamespace("a")).define(workflowWith("pay", "", plainStep("charge")))
 	w.must(&command.StartExecution{Name: "pay", Key: "order-1"})
 	lines := []string{"key " + w.mustPoll("charge").Key.String(), "digest " + w.a.Digest().String()}

@@ -522,7 +522,7 @@ func (c *chaos) body() command.Body {
 		return b
 	case x < 76:
 		t, l := c.held()
-		return &command.ReturnLease{Task: t, Lease: l}
+		return &command.ReturnLease{Task: t, Lease: l, ByWorker: x < 74}
 	}
 	return c.verb()
 }

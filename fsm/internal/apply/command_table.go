@@ -34,6 +34,8 @@ func DoCommand(s *state.State, b command.Body) (command.Result, *command.Rejecti
 		return dispatch.ExtendLeases(s, c)
 	case *command.ReturnLease:
 		return flow.ReturnLease(s, c)
+	case *command.RecordBlockedWorker:
+		return dispatch.RecordBlockedWorker(s, c)
 	case *command.PauseExecution:
 		return flow.PauseExecution(s, c)
 	case *command.ResumeExecution:

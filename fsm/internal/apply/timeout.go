@@ -24,6 +24,7 @@ func fireTask(s *state.State, id types.TaskID) {
 	if e.Over(t) {
 		return
 	}
+	dispatch.PausePollTimeout(s, t)
 	n := s.NodeOf(e, t.Node)
 	list, count := dispatch.Deadlines(s, t, n, build.TypeOfTask(s, t, n))
 	for _, d := range list[:count] {

@@ -40,6 +40,9 @@ func raiseVersion(s *state.State, c *command.RaiseVersion) (command.Result, *com
 	if s.Version < dispatch.KeysIdentifyWork && c.To >= dispatch.KeysIdentifyWork && s.Executions.Len() > 0 {
 		s.KeyHistory = &state.KeyHistory{Upgraded: s.Index}
 	}
+	if s.Version == command.FieldsAreDeclared {
+		s.UndatedFieldsBefore = s.Now
+	}
 	if s.Version == render.QuotesAreRemoved && c.To >= command.QuotedKeys {
 		dispatch.ChangeKeyHistory(s, func(h *state.KeyHistory) { h.QuotesRecorded = s.Index })
 	}

@@ -10,13 +10,19 @@ import (
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/internal/state"
 	"github.com/pawlhq/pawl/fsm/store"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // Workers register the fields that their code declares for an input and for an entity's state. The server keeps a history
 // of these declarations, and records which of them each input was written for. It does not interpret them: the worker
 // compares them with its own, and stalls if a field was renamed. See docs/internals/renamed-fields.md.
 
+// NewInputsAreMarked is the State version from which a classic function records whether its input is newer than its declaration.
+const NewInputsAreMarked = command.Version20
+
 const (
+	// maxAttemptsRead limits the search for the first attempt of a call.
+	maxAttemptsRead = 32
 	// maxInputHistory limits the declarations of one version of a function.
 	maxInputHistory = 32
 	// maxStateHistory is lower, because every lease of a method has the whole history.
@@ -39,7 +45,11 @@ func RecordFields(s *state.State, c *command.RegisterFunction, canary bool) {
 			history = previousInputFields(s, d)
 		}
 		if history = withDeclaration(history, c.InputFields, canary, maxInputHistory); !slices.Equal(history, d.InputFields) {
-			s.Definitions.Mut(d).InputFields = history
+			d = s.Definitions.Mut(d)
+			d.InputFields = history
+			if s.Since(NewInputsAreMarked) {
+				d.InputFieldsChanged = s.Now
+			}
 		}
 	}
 	if x, ok := s.EntityTypes.Get(c.Entity); ok && c.StateFields != "" {
@@ -81,29 +91,68 @@ func RecordInputOrigins(s *state.State, c *state.Change) {
 	if e.Function == nil || !s.Since(command.FieldsAreDeclared) {
 		return
 	}
+	e.Function.CurrentOrigins = nil
 	p := s.PlanOf(e)
 	d, ok := LookupDefinition(s, p.Name, p.Version)
 	if !ok || len(d.InputFields) == 0 {
 		return
 	}
 	writer, byCode := inputWriter(s, c)
-	a, _ := s.Applications.Get(ApplicationOf(e.Build()))
-	origins := d.InputFields[:1]
+	var origins []string
 	if x := declaration(s, writer, d); x != nil {
 		origins = []string{cmp.Or(x.InputFields, unknownFields)}
-	} else if byCode || len(d.InputFields) > 1 && bytes.Contains(e.Input.Bytes(), []byte(`"_startedByScheduler"`)) {
+	} else if byCode || len(d.InputFields) > 1 && isScheduled(e) {
 		// A worker without a build, another application or a schedule may be older than any number of deployments.
 		origins = d.InputFields
+		if len(origins) > 1 && isNewInput(s, c, d) {
+			e.Function.CurrentOrigins = hashAll(currentFields(s, e, d))
+		}
 	} else if len(d.InputFields) > 1 && DeclaresForwardOnly(s, e) { // The client may be outdated, or newer than a rollback.
 		origins = d.InputFields[:min(len(d.InputFields), maxClientOrigins)]
-	} else if x := declaration(s, a.Canary, d); x != nil && x.InputFields != "" && x.InputFields != origins[0] {
-		origins = []string{origins[0], x.InputFields}
+	} else {
+		origins = currentFields(s, e, d)
 	}
-	hashes := make([]uint32, len(origins))
-	for i, fields := range origins {
-		hashes[i] = hashFields(fields)
+	e.Function.InputOrigins = hashAll(origins)
+}
+
+func isScheduled(e *state.Execution) bool {
+	return bytes.Contains(e.Input.Bytes(), []byte(`"_startedByScheduler"`))
+}
+
+// currentFields returns the declaration that receives most new work, followed by that of the canary if it differs.
+func currentFields(s *state.State, e *state.Execution, d *state.Definition) []string {
+	a, _ := s.Applications.Get(ApplicationOf(e.Build()))
+	if x := declaration(s, a.Canary, d); x != nil && x.InputFields != "" && x.InputFields != d.InputFields[0] {
+		return []string{d.InputFields[0], x.InputFields}
 	}
-	e.Function.InputOrigins = hashes
+	return d.InputFields[:1]
+}
+
+// isNewInput reports whether a calling execution first stored an input after the last change of the declarations.
+// Rounds, schedules and compensations pass on data that was stored earlier, so their inputs are never new.
+func isNewInput(s *state.State, c *state.Change, d *state.Definition) bool {
+	if !s.Since(NewInputsAreMarked) || c.Op == state.OpContinue || isScheduled(c.E) {
+		return false
+	}
+	call := c.E.Parent
+	if c.Start.Caller != nil {
+		call = types.TaskID{Exec: c.Start.Caller.ID, Serial: c.Start.CallerTask}
+	}
+	t, ok := s.Tasks.Get(call)
+	return ok && !s.ExecOf(t).IsCompensation(t) && firstScheduled(s, t) >= cmp.Or(d.InputFieldsChanged, s.UndatedFieldsBefore)
+}
+
+// firstScheduled returns the time of the first attempt of a task. An operator's retry resets Task.FirstScheduled, but
+// keeps the input.
+func firstScheduled(s *state.State, t *state.Task) types.Millis {
+	for range maxAttemptsRead {
+		previous, ok := s.Tasks.Get(types.TaskID{Exec: t.ID.Exec, Serial: t.RetriedOf})
+		if !ok {
+			break
+		}
+		t = previous
+	}
+	return t.FirstScheduled
 }
 
 // inputWriter returns the build whose code has written the input of a change, if it is known. byCode is false for a client.
@@ -131,10 +180,18 @@ func declaration(s *state.State, build string, d *state.Definition) *command.Bui
 // hashFields never returns 0, which a stored list cannot hold.
 func hashFields(fields string) uint32 { return uint32(store.HashText(fields)) | 1 }
 
-// FieldOrigins returns Leased.FieldOrigins for the task of a function.
-func FieldOrigins(s *state.State, e *state.Execution) string {
+func hashAll(declarations []string) []uint32 {
+	hashes := make([]uint32, len(declarations))
+	for i, fields := range declarations {
+		hashes[i] = hashFields(fields)
+	}
+	return hashes
+}
+
+// FieldOrigins encodes the origins of a function's input and state. newInput adds FunctionState.CurrentOrigins.
+func FieldOrigins(s *state.State, e *state.Execution, newInput bool) string {
 	p := s.PlanOf(e)
-	input := inputOrigins(s, e)
+	input := inputOrigins(s, e, e.Function.InputOrigins)
 	x, _ := s.EntityTypes.Get(p.Entity)
 	states := x.History.Fields
 	if len(states) == 1 {
@@ -143,12 +200,16 @@ func FieldOrigins(s *state.State, e *state.Execution) string {
 	if len(input)+len(states) == 0 {
 		return ""
 	}
-	return command.Join(`{"input":[`, strings.Join(input, ","), `],"state":[`, strings.Join(states, ","), "]}")
+	current := ""
+	if newInput {
+		current = command.Join(`],"current":[`, strings.Join(inputOrigins(s, e, e.Function.CurrentOrigins), ","))
+	}
+	return command.Join(`{"input":[`, strings.Join(input, ","), current, `],"state":[`, strings.Join(states, ","), "]}")
 }
 
-// inputOrigins resolves FunctionState.InputOrigins. It returns nil if the function has only ever had that declaration.
-func inputOrigins(s *state.State, e *state.Execution) (origins []string) {
-	p, hashes := s.PlanOf(e), e.Function.InputOrigins
+// inputOrigins resolves the hashes of origins. It returns nil if the function has only ever had that declaration.
+func inputOrigins(s *state.State, e *state.Execution, hashes []uint32) (origins []string) {
+	p := s.PlanOf(e)
 	d, ok := LookupDefinition(s, p.Name, p.Version)
 	switch {
 	case !ok, len(d.InputFields) == 0:

@@ -41,12 +41,18 @@ func grant(s *state.State, e *state.Execution, t *state.Task, o command.Offer) {
 		ValueSeed: ValueSeed(s, e, t), Checkpoint: t.Progress().Checkpoint.Given(), RequestContext: e.RequestContext(),
 	})
 	if e.IsFunctionTask(t) {
-		s.Out.Grants[len(s.Out.Grants)-1].FieldOrigins = build.FieldOrigins(s, e)
+		s.Out.Grants[len(s.Out.Grants)-1].FieldOrigins = FieldOrigins(s, e)
 	}
 	if e.Method != nil && e.IsFunctionTask(t) {
 		clearUnservedStall(s, t)
 		completeMethodLease(s, e, &s.Out.Grants[len(s.Out.Grants)-1])
 	}
+}
+
+// FieldOrigins returns Leased.FieldOrigins for the task of a function. After the first call, a worker has accepted the
+// input, so it no longer counts as new.
+func FieldOrigins(s *state.State, e *state.Execution) string {
+	return build.FieldOrigins(s, e, len(e.Function.CurrentOrigins) > 0 && !e.ForwardOnly() && !NeedsReplay(s, e))
 }
 
 // StartLease leases a task that is in no queue, and returns the time for which its worker may be silent.

@@ -113,10 +113,14 @@ func recordBlocked(s *state.State, l *state.Limit, r Rule) *state.Limit {
 	return l
 }
 
-// lastBlocked returns the latest time, up to now, at which a policy kept a ready task from being leased. The task's
-// poll timeout counts from that time.
+// lastBlocked returns the latest time, up to now, at which a policy or a busy worker kept a ready task from starting.
+// The task's poll timeout counts from that time.
 func lastBlocked(s *state.State, t *state.Task) types.Millis {
-	at := t.RareState().UnblockedAt
+	return max(min(t.RareState().UnblockedAt, s.Now), lastBlockedByPolicy(s, t))
+}
+
+// lastBlockedByPolicy is lastBlocked for the task's current limits only.
+func lastBlockedByPolicy(s *state.State, t *state.Task) (at types.Millis) {
 	ended := func(h *state.Hold) types.Millis {
 		if h == nil {
 			return 0

@@ -168,6 +168,9 @@ func ReturnLease(s *state.State, c *command.ReturnLease) (command.Result, *comma
 		t.Grants--
 	}
 	dispatch.NoteReturn(s, t)
+	if c.ByWorker {
+		dispatch.RestartPollTimeout(s, t)
+	}
 	TakeBackLease(s, t)
 	return command.Result{Exec: t.ID.Exec, Task: t.ID}, nil
 }

@@ -75,7 +75,7 @@ func beginAgain(s *state.State, e *state.Execution, mode state.RevivalMode) *sta
 	before := e.Function
 	e.NextSeq, e.Jumped, e.Function = 1, 0, flow.NewFunctionState(s.PlanOf(e))
 	if before != nil && e.Function != nil { // The input may be unchanged.
-		e.Function.InputOrigins = before.InputOrigins
+		e.Function.InputOrigins, e.Function.CurrentOrigins = before.InputOrigins, before.CurrentOrigins
 	}
 	e.Open, e.OpenAll, e.PermBad = 0, 0, 0
 	restartSaga(e)

@@ -31,6 +31,8 @@ type Definition struct {
 	Declared    *command.FunctionSettings
 	AddedMasks  []string
 	InputFields []string // never changed in place; see build.RecordFields
+	// InputFieldsChanged is the time of the last change of InputFields, or 0 if that preceded build.NewInputsAreMarked.
+	InputFieldsChanged types.Millis
 }
 
 // DefinitionKey identifies one version of a definition or a schema.
@@ -62,6 +64,7 @@ func (d *Definition) Fields(f *store.Codec) {
 	store.Optional(f, 210, &d.Declared, (*command.FunctionSettings).Fields)
 	store.Each(f, 211, &d.AddedMasks, store.Str)
 	store.Each(f, 300, &d.InputFields, store.Str)
+	store.Signed(f, 301, &d.InputFieldsChanged)
 }
 
 // ToolDiffers reports whether a declaration would change the tool of a version.

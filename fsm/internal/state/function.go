@@ -71,6 +71,7 @@ type FunctionState struct {
 	ChangedArguments []string // reference names
 	Secrets          []command.PinnedSecret
 	InputOrigins     []uint32 // hashes of field declarations; see build.RecordInputOrigins
+	CurrentOrigins   []uint32 // the InputOrigins that were deployed when the input was first stored; see build.isNewInput
 }
 
 func (x *FunctionState) fields(f *store.Codec) {
@@ -111,6 +112,7 @@ func (x *FunctionState) fields(f *store.Codec) {
 	f.Flag(175, &x.UnorderedWorker)
 	store.Optional(f, 200, &x.Forward, (*ForwardRound).fields)
 	store.Each(f, 300, &x.InputOrigins, store.Num)
+	store.Each(f, 301, &x.CurrentOrigins, store.Num)
 }
 
 // MessageOrder selects the winner among waits whose messages are already in the inbox. The numbers are stored.

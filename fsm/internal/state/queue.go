@@ -36,6 +36,24 @@ type Queue struct {
 	// UnrestrictedAt is when a worker with functions last received a task that any worker may run.
 	UnrestrictedAt types.Millis
 	Used           types.Millis // roughly when it was last polled or given a task; see dispatch.MarkQueueUsed
+	// ReturnedBy lists the workers that have returned a task with a poll timeout, oldest return first. It is never changed in place.
+	ReturnedBy []ReturningWorker
+}
+
+// ReturningWorker is a worker that has returned an unstarted task to a queue.
+type ReturningWorker struct {
+	Name         string
+	BlockedUntil types.Millis // the expiry of the last command.RecordBlockedWorker, or 0
+}
+
+func (w *ReturningWorker) fields(f *store.Codec) {
+	store.Str(f, 1, &w.Name)
+	store.Signed(f, 2, &w.BlockedUntil)
+}
+
+// ReturnIndex returns the index of a worker in ReturnedBy, or -1.
+func (q *Queue) ReturnIndex(worker string) int {
+	return slices.IndexFunc(q.ReturnedBy, func(w ReturningWorker) bool { return w.Name == worker })
 }
 
 // QueueID is the number of an interned queue name.
@@ -65,6 +83,7 @@ func (q *Queue) Fields(f *store.Codec) {
 	store.List(f, 160, &q.CallerPolls, (*CallerPoll).fields)
 	store.Signed(f, 161, &q.UnrestrictedAt)
 	store.Signed(f, 320, &q.Used)
+	store.List(f, 330, &q.ReturnedBy, (*ReturningWorker).fields)
 }
 
 // detach gives a copy of a queue its own lanes.

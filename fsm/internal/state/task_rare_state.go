@@ -15,7 +15,7 @@ type RareState struct {
 	Key         KeyOrigin
 	Items       *LoopItems   // DO_WHILE: nil unless it iterates over a list
 	Limits      TaskLimits   // set only while the task is ready, leased or awaited
-	UnblockedAt types.Millis // dispatch.lastBlocked at the last change of the limits
+	UnblockedAt types.Millis // the last restart of the poll timeout, by a change of the limits or by a returned lease
 	// reservations is never changed in place.
 	reservations *[]Reservation
 	// Compensation is the number of the compensation that this attempt or an earlier one has recorded.

@@ -8,7 +8,6 @@ import (
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
 	"github.com/pawlhq/pawl/fsm/internal/apply"
-	"github.com/pawlhq/pawl/fsm/internal/build"
 	"github.com/pawlhq/pawl/fsm/internal/dispatch"
 	"github.com/pawlhq/pawl/fsm/internal/flow"
 	"github.com/pawlhq/pawl/fsm/internal/function"
@@ -68,7 +67,7 @@ func (v View) Calls(q CallQuery) (CallPage, *command.Rejection) {
 	}
 	page, size, scanned := CallPage{Entries: e.Function.Entries, Rules: function.KnownRules(s, e)}, 0, 0
 	page.CodeOrder, page.Began = !flow.FollowsArrivalOrder(s, e), function.BeganAt(s, e)
-	page.FieldOrigins = build.FieldOrigins(s, e)
+	page.FieldOrigins = dispatch.FieldOrigins(s, e)
 	attempt := store.Peek(s.Tasks.Records, (*state.Task).Result)
 	for id, f := range s.Fragments.From(types.TaskID{Exec: e.ID, Serial: q.From}) {
 		if id.Exec != e.ID {

@@ -126,5 +126,18 @@ func (v View) ShortLeases(renewedBefore types.Millis) iter.Seq[command.Leased] {
 	})
 }
 
+// QueuesWithReturnedTasks selects the queues that may hold a ready task which a worker has returned, and which has a
+// poll timeout. The result is empty before command.ReturnsRestartPollTimeouts.
+//
+//go:noinline
+func (v View) QueuesWithReturnedTasks(worker string, among []command.Queue) (queues []command.Queue) {
+	for _, q := range StateOf(v).Queues.All() {
+		if q.Ready > 0 && q.ReturnIndex(worker) >= 0 && slices.Contains(among, q.Name) {
+			queues = append(queues, q.Name)
+		}
+	}
+	return queues
+}
+
 // leaseIndex returns the index of the entry that granted a lease.
 func leaseIndex(lease command.Lease) uint64 { return uint64(lease) >> 14 & state.MaxLeaseIndex }

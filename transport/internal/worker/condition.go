@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"context"
 	"maps"
 	"math"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/transport/internal/gate"
 	"github.com/pawlhq/pawl/transport/internal/wire"
 )
 
@@ -17,6 +19,9 @@ import (
 // overdueTime is how long a worker may hold a task whose lease has ended before the task counts as overdue. With the
 // default lease, a worker learns of the end at its next renewal, within a third of 15 seconds.
 const overdueTime = 5 * time.Second
+
+// blockRecordInterval is half of the time for which one fsm.RecordBlockedWorker lasts.
+const blockRecordInterval = time.Second
 
 // condition is the state of a worker according to its last heartbeat.
 type condition struct {
@@ -75,4 +80,28 @@ func (l *liveness) publishCondition() {
 	}
 	l.published = c
 	l.ws.node.Gate.SetCondition(l.ws.request, l.ws.id, c.blocked, c.since, c.overdue)
+}
+
+// recordBlock pauses the poll timeouts of the tasks that a blocked worker has returned. The pause expires unless it is
+// renewed, so it ends when the worker dies or becomes silent.
+func (l *liveness) recordBlock(ctx context.Context, now time.Time) {
+	if len(l.published.blocked) == 0 || now.Sub(l.blockRecorded) < blockRecordInterval {
+		return
+	}
+	ws := l.ws
+	v, _ := ws.node.Gate.Stale(ws.request)
+	if v.Index() == 0 {
+		return
+	}
+	queues := v.QueuesWithReturnedTasks(ws.worker, l.published.blocked)
+	if len(queues) == 0 {
+		return
+	}
+	l.blockRecorded = now
+	record := gate.Proposal{Body: &fsm.RecordBlockedWorker{Worker: ws.worker, Queues: queues}, Internal: true}
+	ws.node.Async(gate.OnOwnAuthority(ctx, gate.NamespaceOf(ctx)), record, func(_ fsm.Outcome, err error) {
+		if err != nil {
+			ws.node.Deps.Log.Debug("failed to record a blocked worker", "worker", ws.worker, "err", err)
+		}
+	})
 }

@@ -37,6 +37,8 @@ type liveness struct {
 	overdue   bool // a lease has reached its deadline during this silence
 	suspended bool
 	published condition
+
+	blockRecorded time.Time // when recordBlock last proposed a command
 }
 
 func checkHeartbeat(h *apiv1.Hello) error {
@@ -87,6 +89,7 @@ func (l *liveness) check(ctx context.Context, now time.Time) {
 	}
 	if alive {
 		l.silence, l.overdue = 0, false
+		l.recordBlock(ctx, now)
 	} else {
 		l.silence += livenessTick
 		l.overdue = l.overdue || (l.heartbeat > 0 || l.reconnects) && ws.session.expiresInSilence(now, l.silence)

@@ -289,7 +289,7 @@ func (ws *workStream) body(r *apiv1.Report) (fsm.Body, error) {
 	case *apiv1.Report_Extend: // an invalid one, which renewals did not accept
 		return &fsm.ExtendLeases{Items: []fsm.Extension{{Task: id, Lease: lease}}}, nil
 	case *apiv1.Report_Return:
-		return &fsm.ReturnLease{Task: id, Lease: lease}, nil
+		return &fsm.ReturnLease{Task: id, Lease: lease, ByWorker: ws.node.Gate.StateVersion() >= fsm.ReturnsRestartPollTimeouts}, nil
 	case *apiv1.Report_Advance:
 		c, err := wire.AdvanceBody(id, lease, what.Advance, ws.lease)
 		if err != nil {

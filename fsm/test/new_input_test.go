@@ -1,0 +1,88 @@
+package fsm_test
+
+import (
+	"testing"
+
+	"github.com/pawlhq/pawl/fsm/command"
+)
+
+// These are arguments of wantOrigins, for a function whose declaration has changed from "a" to "b".
+const (
+	olderInputOrigins = `"b","a"`
+	newInputOrigins   = `"b","a"],"current":["b"`
+)
+
+// newCallerRig defines the workflows "calls" and "starts", which run the function f.
+func newCallerRig(t *testing.T, version command.Version) buildRig {
+	w := newBuildRig(t)
+	w.a.Version, w.b.Version = version, version
+	w.declareInput(`"a"`)
+	w.taskType(`{"name":"child","retryCount":1,"retryDelaySeconds":60}`)
+	w.define(`{"name":"calls","tasks":[{"name":"child","taskReferenceName":"child","type":"SUB_WORKFLOW","subWorkflowParam":{"name":"f"}}]}`)
+	w.define(`{"name":"starts","tasks":[{"name":"start","taskReferenceName":"start","type":"START_WORKFLOW","inputParameters":{"startWorkflow":{"name":"f"}}}]}`)
+	return w
+}
+
+func (w buildRig) declareInput(fields string) {
+	w.tick(1)
+	w.must(&command.RegisterFunction{Name: "f", Version: 1, Protocol: 2, InputFields: fields})
+}
+
+func (w buildRig) callFrom(workflow string) protocol2Run {
+	w.start(workflow, `{}`)
+	return w.leaseFrom("f.v1")
+}
+
+func TestInputOfACallAfterTheDeploymentIsNew(t *testing.T) {
+	for _, workflow := range []string{"calls", "starts"} {
+		w := newCallerRig(t, command.Newest)
+		w.declareInput(`"b"`)
+		f := w.callFrom(workflow)
+		wantOrigins(f, newInputOrigins)
+		f.then(command.ThenContinue)
+		wantOrigins(w.leaseFrom("f.v1"), olderInputOrigins)
+	}
+}
+
+func TestNewInputKeepsItsDeclarationAfterARollbackAndARestart(t *testing.T) {
+	w := newCallerRig(t, command.Newest)
+	w.declareInput(`"b"`)
+	f := w.callFrom("starts")
+	w.declareInput(`"a"`)
+	w.must(&command.TerminateExecution{Exec: f.id})
+	w.must(&command.RestartExecution{Exec: f.id})
+	wantOrigins(w.leaseFrom("f.v1"), newInputOrigins)
+	wantOrigins(w.callFrom("calls"), `"a","b"],"current":["a"`)
+}
+
+func TestAcceptedInputIsNoLongerNew(t *testing.T) {
+	w := newCallerRig(t, command.Newest)
+	w.declareInput(`"b"`)
+	f := w.callFrom("calls")
+	f.record(remoteCall("pay"))
+	w.must(&command.ReturnLease{Task: f.lease.Task, Lease: f.lease.Lease})
+	wantOrigins(w.leaseFrom("f.v1"), olderInputOrigins)
+}
+
+func TestInputOfAForwardOnlyFunctionIsNeverNew(t *testing.T) {
+	w := newCallerRig(t, command.Newest)
+	c := registerDurable("f")
+	c.InputFields = `"b"`
+	w.must(c)
+	wantOrigins(w.callFrom("calls"), olderInputOrigins)
+}
+
+func TestRetriedChildKeepsTheAgeOfItsInput(t *testing.T) {
+	for _, version := range []command.Version{command.Version19, command.Version20} {
+		w := newCallerRig(t, version)
+		w.callFrom("calls").then(command.ThenFail)
+		w.declareInput(`"b"`)
+		if version == command.Version19 {
+			wantOrigins(w.callFrom("starts"), olderInputOrigins)
+			w.must(&command.RaiseVersion{To: command.Version20})
+		}
+		w.tick(60_000)
+		wantOrigins(w.leaseFrom("f.v1"), olderInputOrigins)
+		wantOrigins(w.callFrom("calls"), newInputOrigins)
+	}
+}
