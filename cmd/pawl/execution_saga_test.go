@@ -58,6 +58,7 @@ func TestCommandsAndRoutesForSagas(t *testing.T) {
 
 	d.want(0, "execution get "+id, "not undone  1 compensation")
 	d.want(0, "execution compensate --dry-run "+id, "would run 1 compensation")
+	d.want(0, "execution compensate --dry-run -o json "+id, `"nextCommands":["pawl execution compensate --output=json `+id)
 	d.want(0, "execution compensate "+id+" --reason 'the account is open again'", "running 1 compensation")
 	d.want(cli.ExitRefused, "execution compensate "+id, "still RUNNING")
 	d.want(0, "execution terminate "+id)

@@ -174,10 +174,10 @@ func TestStuckWorkerIsAWarningAndBusyWorkerIsAdvice(t *testing.T) {
 	} {
 		r.stuckWorker(w)
 	}
-	expect(t, r, `warning : worker "blocked" still holds 1 timed-out or canceled task, and has been blocked for 12s, so it gets no tasks from mail`,
-		`warning : worker "exhausted" still holds 2 timed-out or canceled tasks, and has no free slot`)
-	if len(r.Advice) != 2 || !strings.Contains(r.Advice[0].What, `"computing"`) || !strings.Contains(r.Advice[1].What, `"late"`) {
-		t.Errorf("got the advice %v, want it to name the workers computing and late", r.Advice)
+	expect(t, r, `warning : worker "blocked" still holds 1 timed-out or canceled task, and has been blocked for 12s, so it gets no tasks from mail`)
+	if len(r.Advice) != 3 || !strings.Contains(r.Advice[0].What, `"computing"`) || !strings.Contains(r.Advice[1].What, `"late"`) ||
+		r.Advice[2].What != `worker "exhausted" still holds 2 timed-out or canceled tasks, and has no free slot` {
+		t.Errorf("got the advice %v, want it to name the workers computing, late and exhausted", r.Advice)
 	}
 }
 

@@ -58,7 +58,7 @@ func (r *Report) stuckWorker(w *apiv1.Worker) {
 	case w.BlockedMillis > 0 && w.Overdue > 0:
 		r.add(Warning, "", fmt.Sprintf("worker %q %s, and %s", w.Name, overdue, blocked), restart)
 	case w.Overdue > 0 && w.Free == 0 && w.Leased == 0:
-		r.add(Warning, "", fmt.Sprintf("worker %q %s, and has no free slot", w.Name, overdue), restart)
+		r.Advice = append(r.Advice, Finding{Level: Advice, What: fmt.Sprintf("worker %q %s, and has no free slot", w.Name, overdue), Fix: restart})
 	case w.BlockedMillis > 0:
 		r.Advice = append(r.Advice, Finding{Level: Advice, What: fmt.Sprintf("worker %q %s", w.Name, blocked),
 			Fix: "move blocking code out of functions and off the event loop; if no long step explains the block, restart the worker" + page})

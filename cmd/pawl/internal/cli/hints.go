@@ -87,10 +87,16 @@ func ShellWord(s string) string {
 // AttachHints makes every successful command suggest follow-up commands.
 func AttachHints(g *Globals, root *cobra.Command) {
 	root.PersistentPostRun = func(cmd *cobra.Command, _ []string) {
-		if !g.JSON() && FlagText(cmd, "quiet") != "true" {
+		if !g.JSON() && FlagText(cmd, "quiet") != "true" && !listsCompensations(cmd) {
 			PrintHints(cmd, NextCommands(cmd, g.Answer))
 		}
 	}
+}
+
+// listsCompensations reports whether cmd is a dry run of compensate without a selection. The text output does not suggest
+// the real command, which could undo valid work. The JSON output keeps it, because released scripts read it.
+func listsCompensations(cmd *cobra.Command) bool {
+	return PathOf(cmd) == "execution compensate" && IsDryRun(cmd) && !cmd.Flags().Changed("run") && !cmd.Flags().Changed("dismiss")
 }
 
 // NextCommands derives hints from a command's response, which may be nil, or else from the command line.
@@ -110,9 +116,6 @@ func NextCommands(cmd *cobra.Command, answer any) []string {
 func (h *Hints) forReal() {
 	line := PathOf(h.Cmd)
 	if line == "secret put" || line == "import conductor" || FlagText(h.Cmd, "token") != "" {
-		return
-	}
-	if f := h.Cmd.Flags(); line == "execution compensate" && !f.Changed("run") && !f.Changed("dismiss") { // It could undo valid work.
 		return
 	}
 	h.Add(h.CommandWithout(), h.Cmd.Flags().Args()...)
