@@ -30,7 +30,7 @@ type declaredFields struct {
 }
 
 // fieldOrigins is the content of LeasedTask.FieldOrigins.
-type fieldOrigins struct{ Input, State []any }
+type fieldOrigins struct{ Input, Current, State []any }
 
 func parseFieldOrigins(text string) (origins fieldOrigins) {
 	if text != "" {
@@ -189,12 +189,15 @@ func mapOrigins(origins []any, part func(origin any) any) []any {
 // checkInputFields stalls a strict function whose input was written for other fields. Any other function logs a
 // warning. decodeErr is the result of decoding the input as the type t.
 func (c *Context) checkInputFields(input string, t reflect.Type, decodeErr error) {
-	declared := c.code.inputFields
-	if declared.text == "" || !slices.ContainsFunc(c.origins.Input, func(origin any) bool { return !reflect.DeepEqual(origin, declared.tree) }) {
+	declared, origins := c.code.inputFields, c.origins.Input
+	if decodeErr != nil && len(c.origins.Current) > 0 && !c.forwardOnly() {
+		origins = c.origins.Current // Earlier deployments do not explain why a new input is invalid.
+	}
+	if declared.text == "" || !slices.ContainsFunc(origins, func(origin any) bool { return !reflect.DeepEqual(origin, declared.tree) }) {
 		return
 	}
 	var problem string
-	switch changes := declared.compare(parseExact(unwrap(withoutTriggerMetadata(input), t)), c.origins.Input, c.forwardOnly()); {
+	switch changes := declared.compare(parseExact(unwrap(withoutTriggerMetadata(input), t)), origins, c.forwardOnly()); {
 	case len(changes.unknown) > 0:
 		problem = fmt.Sprintf("this code does not know the field %s, and %s is missing; declare both fields and use the old one if it is set, or roll back", listNames(changes.unknown), listNames(changes.missing))
 	case decodeErr != nil && changes.incompatible:

@@ -123,6 +123,19 @@ func TestRoundWhoseFieldChangedItsTypeStallsInsteadOfFailing(t *testing.T) {
 	wantResult(s, e, "100")
 }
 
+func TestInvalidCallAfterTheDeploymentFailsDespiteARenamedField(t *testing.T) {
+	s := newSite(t, 1)
+	s.release("shop/1", 100, oldMembership(pawl.StrictFunction()))
+	s.release("shop/2", 100, newMembership(priceOf, pawl.StrictFunction()))
+	membership := pawl.RemoteFunction[map[string]any, int]("membership")
+	caller := pawl.NewFunction("import", func(c *pawl.Context, month string) (bool, error) {
+		_, err := membership.Call(c, map[string]any{"month": month, "cents": 100})
+		return err != nil && strings.Contains(err.Error(), "input: "), nil
+	})
+	s.release("imports/1", 100, caller)
+	wantResult(s, start(s, caller, "May"), "true")
+}
+
 // syncLog is a log destination that a test can read while a worker writes to it.
 type syncLog struct {
 	mu   sync.Mutex

@@ -96,6 +96,17 @@ def test_a_single_worker_with_a_blocked_loop_runs_def_steps_and_postpones_the_ot
     assert site.ledger() == ["block on first", "early on first", "late on first", "mail on first"]
 
 
+def test_a_returned_task_has_no_poll_timeout_until_its_blocked_worker_dies(site: Site) -> None:
+    worker = site.start_worker("first")
+    site.client.apply({"name": "compute", "pollTimeoutSeconds": 2, "retryCount": 0})
+    runs = [site.job("compute") for _ in range(2)]
+    eventually(lambda: site.worker("first").blocked_millis > 8000)
+    waiting = {run.tasks()[-1].status: run for run in runs}["SCHEDULED"]
+    worker.kill()
+    with pytest.raises(pawl.ExecutionFailed, match="poll timed out"):
+        waiting.result(DEADLINE)
+
+
 def test_a_step_with_a_short_timeout_returns_before_it_times_out(site: Site) -> None:
     site.start_worker("first")
     site.job("compute")

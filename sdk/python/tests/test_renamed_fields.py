@@ -84,6 +84,21 @@ def test_comparison(origins: list[Any], code: Callable[..., None], data: dict[st
     assert RENAMED in strictest if code is variadic or in_stages else strictest == found
 
 
+def test_only_current_declarations_explain_an_invalid_new_input() -> None:
+    def required_price(month: int, price: int) -> None: ...
+
+    def problem(code: Any, current: Any, forward_only: bool = False) -> str:
+        declared = [json.loads(declare_fields(Signature(f, "f").input.shape)) for f in (code, old, current)]
+        origins = json.dumps({"input": declared[:2], "current": declared[2:], "state": []})
+        return input_problem(Signature(code, "f"), json.dumps(INPUT), origins, forward_only)
+
+    for code in required, required_price:
+        assert not problem(code, current=code)
+        assert problem(code, current=old)
+        assert problem(code, current=code, forward_only=True)
+    assert RENAMED in problem(renamed, current=renamed)
+
+
 def promote(client: pawl.Client, build: str, percent: int = 100) -> str:
     request = ListBuildsRequest(application=build.partition("/")[0])
     eventually(lambda: any(b.name == build and b.workers and not b.unserved for b in client.call(request).builds))

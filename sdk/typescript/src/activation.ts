@@ -1,5 +1,5 @@
 import type { RequestContext } from './context.js'
-import { inputProblem } from './declared-fields.js'
+import { inputProblem, isNewInput } from './declared-fields.js'
 import { decodeRecorded, inputSource } from './defaults.js'
 import { EntityState } from './entity/state.js'
 import { NewerState } from './entity/version.js'
@@ -203,7 +203,9 @@ export class Activation extends Machine {
   /** Runs the body. It returns the ending that the body asks for, or undefined after a stall. */
   private async execute(text: string, state: string | undefined): Promise<Ending | undefined> {
     let input, result
-    if (this.stallsForOldInput(text)) return undefined
+    // A new input is validated first, because an invalid one fails even if it has a renamed field.
+    const isNew = isNewInput(this.fieldOrigins, this.forwardOnly)
+    if (!isNew && this.stallsForOldInput(text)) return undefined
     try {
       const format = this.target.input
       const keepsMetadata = this.config.rules === FunctionRules.V0_3 && !format.schema
@@ -213,6 +215,7 @@ export class Activation extends Machine {
     } catch (error) {
       return this.stallsForOldInput(text, messageOf(error)) ? undefined : this.rejectInput(error)
     }
+    if (isNew && this.stallsForOldInput(text)) return undefined
     if (this.target.entity) {
       try {
         if (state === undefined) throw new Error('the server has sent no state, so this execution is not a method call')

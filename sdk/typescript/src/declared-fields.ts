@@ -71,11 +71,18 @@ export function inputProblem(
     if (isObject(data)) for (const name of metadataNames) delete data[name]
     return data
   }
-  const changes = compare(declared.get(schema), origins, 'input', read, forwardOnly)
+  // Earlier deployments do not explain why a new input is invalid.
+  const kind = error && isNewInput(origins, forwardOnly) ? 'current' : 'input'
+  const changes = compare(declared.get(schema), origins, kind, read, forwardOnly)
   const prefix = 'the input was written for other code'
   const advice = 'declare both fields and use the old one if it is set, or roll back'
   if (changes?.unknown.size) return `${prefix}: ${changes.names()}; ${advice}`
   return error && changes?.incompatible ? `${prefix}: ${error}; accept the old input, or roll back` : undefined
+}
+
+/** Reports whether the input of a classic function was first stored after the declarations in `current`. */
+export function isNewInput(origins: string | undefined, forwardOnly: boolean): boolean {
+  return !forwardOnly && !!origins && !!(JSON.parse(origins) as { current?: Declaration[] }).current?.length
 }
 
 /** Explains why a state was written with other fields. */
@@ -145,7 +152,7 @@ function schemaLevel(schema: unknown): Level {
 function compare(
   declaration = '',
   origins: string,
-  kind: 'input' | 'state',
+  kind: 'input' | 'current' | 'state',
   data: () => unknown,
   forwardOnly = false,
 ): Changes | undefined {

@@ -122,3 +122,15 @@ test('a renamed nested field stalls a strict entity, and the keys of a map do no
   assert.match(warnings.join(), /those calls run on build nested\/3/)
   assert.equal(await client.run(add, -30), 40)
 })
+
+test('a call after the deployment fails if it is invalid, and stalls if it would lose a field', async (t) => {
+  const book = (input: Schema) => pawl.fn('book', { strict: true, input }, async () => 1)
+  await release(t, 'books/1', book(z.object({ cents: z.number() })))
+  const logger = await release(t, 'books/2', book(z.object({ price: z.number().default(9), zone: z.string() })))
+  const remote = pawl.remoteFn<object, number>('book')
+  const caller = pawl.fn('importRow', async (row: object) => await remote(row))
+  await release(t, 'imports/1', caller)
+  for (const row of [{ price: 1 }, { cents: 1 }]) await assert.rejects(client.run(caller, row), /input: .*zone/)
+  await client.start(caller, { cents: 1, zone: 'eu' })
+  await until(() => renamed.test(logger.lines.join()))
+})

@@ -42,16 +42,28 @@ def input_problem(signature: Signature, text: str, origins: str, forward_only: b
         return ""
     members = split_object(text or "{}")
     text = join_object({name: value for name, value in members.items() if name not in METADATA_NAMES})
-    changes = _Changes(signature.input.parse(text, strict=True), signature.input.shape, earlier, forward_only)
+    data, shape = signature.input.parse(text, strict=True), signature.input.shape
+    changes = _Changes(data, shape, earlier, forward_only)
+    if not changes.unknown and not changes.incompatible:
+        return ""
+    current = None if forward_only else json.loads(origins).get("current")
+    error = _decode_error(signature, text) if current or not changes.unknown else None
+    if error is not None and current:  # Earlier deployments do not explain why a new input is invalid.
+        changes = _Changes(data, shape, current)
     if changes.unknown:
         advice = "declare both fields and use the old one if it is set, or roll back"
         return f"the input was written for other code: {changes.names()}; {advice}"
-    if changes.incompatible:
-        try:
-            signature.arguments(text)
-        except Exception as error:  # A validator may raise anything.
-            return f"the input was written for other code: {message_of(error)}; accept the old input, or roll back"
+    if error is not None and changes.incompatible:
+        return f"the input was written for other code: {error}; accept the old input, or roll back"
     return ""
+
+
+def _decode_error(signature: Signature, text: str) -> str | None:
+    try:
+        signature.arguments(text)
+    except Exception as error:  # A validator may raise anything.
+        return message_of(error)
+    return None
 
 
 def state_problem(shape: Shape, data: Any, origins: str) -> str:
