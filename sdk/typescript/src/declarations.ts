@@ -387,27 +387,23 @@ function checkForwardOnlyKeys(options: AnyOptions): void {
   checkKeys({ ...options, ...implied }, [...optionNames.function.filter((name) => !(name in implied)), ...settingNames])
 }
 
+/** Matches the unknown properties that release 0.5.0 rejected. Never extend it, because programs may use any other name. */
+const misspelledOption = /inpu|outp|was|stri|comp|retr|time|tota|prog|park|vers|drop|onco|trig|tool|rule/i
+
 /**
  * Rejects an unknown option that resembles a known one. Other properties cause only a warning unless the declaration
  * is strict, because release 0.3 accepted an object that also holds the application's own settings.
  */
 function checkDeclarationKeys(kind: 'step' | 'function', name: string, options: AnyOptions): void {
-  // A released program may have its own property description, which causes only a warning.
-  if (kind === 'function') refuseSettings(options.strict ? options : { ...options, description: undefined })
-  // A released program may have a property such as shard or sharedPool, so shared must match exactly.
-  const prefixes = Object.values(optionNames).flatMap((names) =>
-    names.filter((option) => option !== 'shared').map((option) => option.slice(0, 4).toLowerCase()),
-  )
+  const known: string[] = optionNames[kind]
   for (const [key, value] of Object.entries(options)) {
-    if (
-      options.strict ||
-      (kind === 'step' && key === 'shared') ||
-      prefixes.some((prefix) => key.toLowerCase().includes(prefix))
-    ) {
-      checkKeys({ [key]: value }, optionNames[kind])
-    } else if (value !== undefined) {
-      process.emitWarning(`pawl: ${kind} ${name} ignores ${key}; the options are ${optionNames[kind].join(', ')}`)
+    if (value === undefined || known.includes(key)) continue
+    if (options.strict || misspelledOption.test(key)) {
+      if (kind === 'function') refuseSettings({ [key]: value })
+      checkKeys({ [key]: value }, known)
     }
+    const risk = key === 'maskedFields' ? ' and masks nothing, because that needs a forward-only function' : ''
+    process.emitWarning(`pawl: ${kind} ${name} ignores ${key}${risk}; the options are ${known.join(', ')}`)
   }
 }
 

@@ -342,7 +342,7 @@ test('declarations refuse the options of the other kind of function', () => {
     [() => pawl.durableFn('f', { team: 'a' } as object, typo), /team is not a valid option.*timeLimit/],
     [() => pawl.durableFn('f', { timeLimit: 30 }, typo), /timeLimit is 30 ms/],
     [() => pawl.durableFn('f', { maskedFields: 'card' } as object, typo), /array of field names/],
-    [() => pawl.fn('f', { maskedFields: ['card'] } as object, typo), /needs a forward-only function/],
+    [() => pawl.fn('f', { strict: true, maskedFields: ['card'] } as object, typo), /needs a forward-only function/],
     [() => pawl.entity('E', {}, { typo }, { rules: '0.6', strict: false }), /always strict/],
     [() => pawl.entity('E', {}, { m: pawl.method({ timeLimit: '1h' }, typo) }), /needs a forward-only function/],
     [() => charge.options({ onError: 'throw' as 'raise' }), /onError is 'throw', but must be 'raise'/],
@@ -362,4 +362,13 @@ test('a wait reports its source line', async (t) => {
   await until(async () => (await reasons()).some(({ kind }) => kind === 'signal'))
   const locations = (await reasons()).flatMap(({ location }) => location || [])
   assert.deepEqual(locations, [...new Set(lines)])
+})
+
+test('a classic declaration only warns of properties that resemble newer options', (t) => {
+  const warn = t.mock.method(process, 'emitWarning', () => {})
+  const own: object = { errorMessage: 'failed', sharedPool: 1, maskedFields: ['card'] }
+  pawl.fn('own_settings', { ...own, messageOrder: 'code' }, typo)
+  const warnings = warn.mock.calls.map((call) => String(call.arguments[0]))
+  assert.equal(warnings.length, 3)
+  assert.match(warnings.join(), /ignores errorMessage;.*ignores sharedPool;.*ignores maskedFields and masks nothing/)
 })
