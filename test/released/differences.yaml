@@ -288,11 +288,14 @@
       test: test_a_restart_joins_a_child_after_a_registration_that_precedes_all_effects
       output: a compensation may have undone its work
 
-- kind: accepted
+- kind: break
   guide: Restarts a function that calls a step
   change: A restart does not resume a keyed child whose failure the code has answered with another effect.
-  corrects: The child resumed in addition to its fallback, which paid twice.
+  conflict: The records do not distinguish a loop's next item from a fallback. A program of 0.6.0 with a fallback would pay twice.
+  option: None. Retry the child before the restart.
   failures:
+    - {programs: *keyed, test: "test_a_completed_payroll_pays_the_refused_employee[restart-False]", output: bob is still unpaid}
+    - {programs: *keyed, test: "test_a_completed_payroll_pays_the_refused_employee[restart-True]", output: bob is still unpaid}
     - programs: *keyed
       test: test_a_restart_resumes_a_collected_failure_after_an_alert_in_its_item
       output: "FAILED: some are unpaid"
@@ -337,6 +340,7 @@
   corrects: After a rename, the next round silently used the parameter's default.
   failures:
     - {programs: *owners, test: test_a_strict_round_replaces_an_optional_parameter, output: the round has stalled}
+    - {programs: [0.5.0 manual/python/test_invalid_input.py], test: "test_a_schedule_sends_a_replaced_optional_field[default]", output: the scheduled run has stalled}
 
 - kind: accepted
   guide: Adds a trigger from a worker with a
@@ -412,6 +416,82 @@
     - programs: [0.4.0 sdk/typescript/test/interaction.test.ts]
       test: invalid declarations and call options are refused with a fix
       output: Missing expected exception
+
+# Contradictions between 0.5.0 and 0.6.0 in which the behaviour of 0.6.0 stays
+
+- kind: break
+  guide: Makes an input of a strict function invalid
+  change: A strict function stalls if a deployment makes an older input invalid. 0.5.0 failed it.
+  conflict: A program of 0.6.0 continues that execution after a rollback or a fix.
+  option: None
+  failures:
+    - {programs: [0.5.0 manual/python/test_invalid_input.py], test: "test_an_input_from_before_the_deployment_fails", output: the older input has stalled}
+
+- kind: break
+  guide: Has a poll timeout, and steps that block
+  change: A blocked worker receives no tasks, so a new task can miss its poll timeout.
+  conflict: In 0.6.0, that task goes to another worker, and its poll timeout detects that there is none.
+  option: None
+  failures:
+    - {programs: [0.5.0 manual/python/test_slow_steps.py], test: "test_a_task_that_is_scheduled_during_a_block_meets_its_poll_timeout[default]", output: poll timed out}
+
+- kind: break
+  guide: Runs `pawl doctor` while a timed-out step
+  change: A worker that is blocked and holds a timed-out step is a warning.
+  conflict: A health check of 0.6.0 detects a hung worker by that exit code.
+  option: None
+  failures:
+    - {programs: [0.5.0 manual/python/test_slow_steps.py], test: "test_doctor_accepts_a_timed_out_step[loop]", output: has been blocked}
+
+- kind: break
+  guide: Sets `validateToolArguments` to false
+  change: Without a check of arguments, the last attempt passes on the call of an unknown tool. 0.5.0 failed it.
+  conflict: A workflow of 0.6.0 can handle unknown tools in its default case.
+  option: The input validateToolNames=true.
+  failures:
+    - {programs: [0.5.0 manual/python/test_tool_calls.py], test: "test_an_invented_tool_does_not_reach_the_default_case[default]", output: DID NOT RAISE}
+
+- kind: break
+  guide: Expects `pawl build drain` to fail at once
+  change: A drain waits for a worker of the current build. 0.5.0 refused it.
+  conflict: A drain of 0.6.0 makes an autoscaler start that worker.
+  option: The flag --worker-timeout 0.
+  failures:
+    - {programs: [0.5.0 manual/python/test_owners.py], test: "test_a_drain_without_a_worker_is_refused_at_once[default]", output: timed out after}
+
+# Contradictions between 0.5.0 and 0.6.0 in which the behaviour of 0.5.0 is restored, because 0.6.0 broke working programs
+
+- kind: break
+  guide: Keeps calling a classic strict function
+  change: An invalid input that was first stored after the deployment fails. 0.6.0 stalled.
+  conflict: A caller of 0.5.0 handles that failure. The stall blocked the caller, and kept an entity's lock.
+  option: None
+  failures:
+    - {programs: [0.6.0 manual/python/test_outdated_input.py], test: "test_a_call_after_the_deployment_waits_for_a_rollback", output: the input has not stalled}
+
+- kind: break
+  guide: Detects a hung worker with a poll timeout
+  change: The poll timeout of a returned task pauses for up to an hour while its worker is blocked.
+  conflict: A workflow of 0.5.0 completes after a long block, which looks the same as a hang.
+  option: None
+  failures:
+    - {programs: [0.6.0 manual/python/test_unavailable_worker.py], test: "test_a_returned_task_times_out[hung]", output: the task still waits}
+
+- kind: break
+  guide: Expects `pawl doctor` to exit with 10 if timed-out
+  change: A worker whose slots hold timed-out steps is advice.
+  conflict: A health check of 0.5.0 passes while such a step finishes.
+  option: None
+  failures:
+    - {programs: [0.6.0 manual/python/test_unavailable_worker.py], test: "test_doctor_warns_of_a_timed_out_step[thread]", output: the full worker is not a warning}
+
+- kind: break
+  guide: Expects TypeScript's `fn` to reject
+  change: A classic function that is not strict ignores maskedFields with a warning.
+  conflict: A program of 0.5.0 can have its own property with that name.
+  option: The function option strict.
+  failures:
+    - {programs: [0.6.0 sdk/typescript/test/forward-only.test.ts], test: "declarations refuse the options of the other kind of function", output: Missing expected exception}
 
 # Additions to the API
 

@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import queue
+import shlex
 import subprocess
 from collections.abc import Iterator
 from typing import Any
@@ -110,3 +111,11 @@ def test_discard_refunds_the_payment_that_a_restart_has_repeated(shop: Shop) -> 
     run = shop.complete_after_restart()
     assert run.compensate(discard_earlier_rounds=True) == 1
     assert shop.paid_at_end(run) == [1, 2]
+
+
+def test_a_script_runs_the_next_command_of_a_dry_run(shop: Shop) -> None:
+    run, binary = shop.terminate_in_month_2(), os.environ["PAWL_BINARY"]
+    command = [binary, "execution", "compensate", run.id, "--address", shop.address, "--dry-run", "-o", "json"]
+    [suggested] = json.loads(subprocess.check_output(command))["nextCommands"]
+    subprocess.run([binary, *shlex.split(suggested)[1:]], check=True)
+    assert shop.paid_at_end(run) == []

@@ -6,6 +6,7 @@ child."
 
 import asyncio
 import contextlib
+import re
 from collections.abc import Callable
 from typing import Any
 
@@ -216,3 +217,27 @@ def test_a_strict_function_continues_after_an_unknown_outcome() -> None:
 
     with Sandbox(monitor, poll):
         assert monitor.run(0) == 1
+
+
+@pytest.mark.parametrize("strict", [False, True])
+@pytest.mark.parametrize("repair", ["restart", "retry the child"])
+def test_a_completed_payroll_pays_the_refused_employee(repair: str, strict: bool) -> None:
+    """The retry of the child is the remedy of later releases, whose plan names that child."""
+    shop = Shop()
+
+    @pawl.function(strict=strict)
+    def payroll() -> list[str]:
+        return [name for name in ("ada", "bob", "cy") if not shop.is_paid(name)]
+
+    with Sandbox(payroll, shop.payout, shop.perform) as sandbox:
+        run = payroll.start()
+        assert run.result() == ["bob"]
+        shop.broken.clear()
+        if repair == "retry the child":
+            child = sandbox.client.execution(re.search(r"first repair execution ([\w-]+)", str(run.plan_restart()))[1])
+            child.retry(confirm=child.plan_retry().digest)
+            child.result()
+            run.result()
+        run.restart(confirm=run.plan_restart().digest)
+        assert run.result() == [], "bob is still unpaid"
+    assert sorted(action for action in shop.effects.values() if "pay" in action) == ["pay ada", "pay bob", "pay cy"]

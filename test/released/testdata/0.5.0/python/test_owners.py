@@ -163,3 +163,26 @@ def test_the_queue_of_an_idle_domain_can_be_paused() -> None:
                     urllib.request.urlopen(f"{control}/skip?by=240h", data=b"", timeout=60).close()
                     client.start(step).result(60)
         cli(address, "queue", "pause", "eu:notify")
+
+
+@pytest.mark.parametrize("flags", [[], ["--worker-timeout", "0"]], ids=["default", "remedy"])
+def test_a_drain_without_a_worker_is_refused_at_once(address: str, flags: list[str]) -> None:
+    """0.5.0 does not have the flag of the remedy."""
+
+    @pawl.function
+    def order() -> None:
+        pawl.wait_for("go")
+
+    with pawl.Client(address) as client, pawl.Worker(order, client=client, build="shop/1"):
+        cli(address, "build", "promote", "shop/1", "--force")
+        run = client.start(order)
+        deadline = time.monotonic() + 60
+        while not any(task.ref == "go" for task in run.tasks()):
+            assert time.monotonic() < deadline
+        with pawl.Worker(order, client=client, build="shop/2"):
+            cli(address, "build", "promote", "shop/2", "--force")
+        while "shop/2" in cli(address, "worker", "list"):
+            assert time.monotonic() < deadline
+        command = [os.environ["PAWL_BINARY"], "build", "drain", "shop/1", *flags, "--address", address]
+        result = subprocess.run(command, capture_output=True, text=True, timeout=10)
+        assert result.returncode == 4 and "has no worker" in result.stderr, result.stderr

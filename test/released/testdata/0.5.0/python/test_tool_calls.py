@@ -98,3 +98,18 @@ def test_a_tool_that_was_not_offered_never_runs(address: str, dynamic: bool) -> 
 def test_a_call_of_an_unknown_tool_is_retried(address: str) -> None:
     """tasks/llm.md: "Invalid tool calls and other failures are retried only if the step has a task type"."""
     assert run_tools(address, 1, "close_account", "lookup") == ("COMPLETED", ["lookup"])
+
+
+@pytest.mark.parametrize("options", [{}, {"validateToolNames": True}], ids=["default", "remedy"])
+def test_an_invented_tool_does_not_reach_the_default_case(address: str, options: dict[str, bool]) -> None:
+    think = {"name": "think", "taskReferenceName": "think", "type": "LLM_CHAT_COMPLETE"}
+    think["inputParameters"] = {"llmProvider": "model", "userInput": "Help.", "validateToolArguments": False, **options}
+    think["inputParameters"]["tools"] = [{"name": "lookup"}, {"name": "refund"}]
+    lookup, refund = ({"name": name, "taskReferenceName": name, "type": "NOOP"} for name in ("lookup", "refund"))
+    route = {"name": "route", "taskReferenceName": "route", "type": "SWITCH", "evaluatorType": "value-param"}
+    route |= {"expression": "tool", "inputParameters": {"tool": "${think.output.toolCalls[0].name}"}}
+    route |= {"decisionCases": {"lookup": [lookup]}, "defaultCase": [refund]}
+    with pawl.Client(address) as client, model(client, ("close_account", {})):
+        client.apply({"name": "agent", "tasks": [think, route]})
+        with pytest.raises(pawl.ExecutionFailed, match="not offered"):
+            client.start("agent").result(60)
