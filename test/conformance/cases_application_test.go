@@ -31,14 +31,22 @@ func caseStepDefaults(r *run) {
 	r.reply("edited", `["error","busy"]`)
 	r.hold("timed", "stuck")
 	x := r.start(`["all", ["try",["step","twice",1]], ["try",["step","edited",1]], ["try",["step","timed",1]], ["try",["step","stuck",1]]]`)
+	if r.differs() {
+		r.skipPoints()
+		for _, name := range []string{"twice", "edited", "timed", "stuck"} {
+			x.awaitParked(name)
+			x.deliverError(name)
+		}
+	}
+	timedOut := byRules(r, "TIMED_OUT", "FAILED *")
 	x.expect(`
 		step twice {"arg":1} FAILED *
 		step edited {"arg":1} FAILED *
-		step timed {"arg":1} TIMED_OUT
-		step stuck {"arg":1} TIMED_OUT
+		step timed {"arg":1} ` + timedOut + `
+		step stuck {"arg":1} ` + timedOut + `
 		COMPLETED *`)
 	for name, want := range map[string]int{"twice": 1, "edited": 2, "timed": 0, "stuck": 0} {
-		if got := int(x.task(name).Retry); got != want {
+		if got := x.attempts(name) - 1; got != want {
 			r.Errorf("%s was retried %d times, want %d", name, got, want)
 		}
 	}

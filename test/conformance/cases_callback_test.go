@@ -20,10 +20,12 @@ func caseCallbackDuringStep(r *run) {
 	r.expectResponse(r.fetch(http.MethodGet, url+"?n=0", "", ""), http.StatusOK, "*<form*")
 	r.expectPost(url[:len(url)-8]+"AAAAAAAA", `{"n":0}`, http.StatusNotFound, "*")
 	r.expectPost(url, `{"n":1}`, http.StatusNoContent, "")
-	r.expectPost(url, `{"n":2}`, http.StatusNoContent, "")
+	r.expectPost(url, `{"n":1}`, http.StatusNoContent, "")
+	status, text := byRules(r, http.StatusNoContent, http.StatusConflict), byRules(r, "", "*another response*")
+	r.expectPost(url, `{"n":2}`, status, text)
 	r.release("b")
 	x.awaitArchived()
-	r.expectPost(url, `{"n":3}`, http.StatusNoContent, "")
+	r.expectPost(url, `{"n":3}`, status, text)
 	x.expectResult(`[{"n":1},{"caught":"TimedOut"}]`)
 }
 

@@ -15,6 +15,8 @@ type change struct {
 	stall   []string // the patterns of the reason
 	warns   bool     // the worker logs a warning about other arguments
 	want    string
+
+	forwardOnly *change // replaces the change under the forward-only rules
 }
 
 const resumed = `signal go COMPLETED {"result":0}` + "\n"
@@ -31,10 +33,18 @@ var changes = []change{
 	{ // A call has other arguments.
 		script: `["step","a",["variant",1,2]]`, finding: "changes", warns: true,
 		want: echoes("a", 1, 2) + resumed + `COMPLETED {"result":[1,0]}`,
+		forwardOnly: &change{ // The fix restores the arguments.
+			script: `["step","a",["variant",1,2,1]]`, finding: "stalls", stall: []string{"_a", "other arguments"},
+			want: echoes("a", 1, 2) + resumed + `COMPLETED {"result":[1,0]}`,
+		},
 	},
 	{ // A call is added.
 		script: `["list", ["variant",null,["step","b",2]], ["step","a",1]]`, finding: "changes",
 		want: echoes("a", 1, 2) + resumed + echoes("b", 2, 3) + `COMPLETED {"result":[[2,1],0]}`,
+		forwardOnly: &change{ // The fix guards the call with since.
+			script: `["list", ["variant",null,["step","b",2],["since","new",["step","b",2]]], ["step","a",1]]`, finding: "stalls", stall: []string{"_a", "_b", "since"},
+			want: echoes("a", 1, 2) + resumed + "value since.new COMPLETED {\"result\":false}\n" + `COMPLETED {"result":[[null,1],0]}`,
+		},
 	},
 	{ // A call is added under since.
 		script: guarded,
@@ -78,6 +88,12 @@ const guarded = `["list", ["variant",null,["since","new",["step","b",2]]], ["ste
 
 // Changed code is checked and deployed while executions wait. The next deployment ends every stall.
 func caseF18Deployments(r *run) {
+	changes := slices.Clone(changes)
+	for i, c := range changes {
+		if c.forwardOnly != nil && r.differs() {
+			changes[i] = *c.forwardOnly
+		}
+	}
 	original := code{Functions: []function{{Name: "fragile"}}, Steps: driven("a", "b", "old", "gone", "shape", "exact")}
 	changed := code{
 		Functions: []function{{Name: "fragile", Variant: 1}},
@@ -123,14 +139,8 @@ func caseF18Deployments(r *run) {
 		executions[i].awaitStall(c.stall...)
 		executions[i].expectNow(strings.SplitAfter(c.want, resumed)[0] + "RUNNING")
 	})
-	warned := slices.IndexFunc(changes, func(c change) bool { return c.warns })
-	r.until("the warning about other arguments", func() bool {
-		return slices.ContainsFunc(strings.Split(w.log.text(), "\n"), func(line string) bool {
-			return strings.Contains(line, "has other arguments than its record") && strings.Contains(line, executions[warned].ID)
-		})
-	})
-	if e, _ := executions[warned].read(); !slices.Equal(e.ChangedArguments, []string{r.prefix + "a"}) {
-		r.Errorf("the calls with changed arguments are %q, want a", e.ChangedArguments)
+	if !r.differs() {
+		r.expectArgumentWarning(w, executions[slices.IndexFunc(changes, func(c change) bool { return c.warns })])
 	}
 	r.startFunction("fragile", guarded).expect(`value since.new COMPLETED {"result":true}
 		` + echoes("b", 2, 3) + echoes("a", 1, 2) + `COMPLETED {"result":[2,1]}`)
@@ -138,6 +148,18 @@ func caseF18Deployments(r *run) {
 	r.stop(w)
 	r.deploy(fixed)
 	inParallel(len(changes), func(i int) { executions[i].expect(changes[i].want) })
+}
+
+// expectArgumentWarning checks that the worker and the execution report the changed arguments of the step a.
+func (r *run) expectArgumentWarning(w *worker, x *execution) {
+	r.until("the warning about other arguments", func() bool {
+		return slices.ContainsFunc(strings.Split(w.log.text(), "\n"), func(line string) bool {
+			return strings.Contains(line, "has other arguments than its record") && strings.Contains(line, x.ID)
+		})
+	})
+	if e, _ := x.read(); !slices.Equal(e.ChangedArguments, []string{r.prefix + "a"}) {
+		r.Errorf("the calls with changed arguments are %q, want a", e.ChangedArguments)
+	}
 }
 
 // A step is renamed while one of its calls is open. The new code runs the next attempt from the old queue.

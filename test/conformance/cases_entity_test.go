@@ -5,6 +5,7 @@ package conformance_test
 import (
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -33,7 +34,12 @@ func caseEntityLock(r *run) {
 	r.release("a 1")
 	last.expectResult("[1,3]")
 	first.awaitArchived()
-	r.change("", `["append",4]`, pawl.WithKey("k")).expectResult("[1]")
+	repeated := `["append",4]`
+	if r.differs() {
+		r.expectKeyConflict("Account.change", methodInput("", repeated), "k")
+		repeated = fmt.Sprintf(script, 1)
+	}
+	r.change("", repeated, pawl.WithKey("k")).expectResult("[1]")
 	r.expectState("Account", "", `{"items":[1,3],"label":"none"}`)
 	r.change("", `["delete_entity"]`).expectResult("null")
 	r.expectItems("", "[]")
@@ -44,7 +50,12 @@ func caseEntityLock(r *run) {
 // Self-calls and opposite transfers between two keys never hang (restatedev/restate#199).
 func caseEntityDeadlock(r *run) {
 	const self = `["method","Account","$TEST",{},["append",0]]`
-	r.change("", `["list",["try",`+self+`],["child","main",["try",`+self+`]]]`).expectResult("[" + caught("Deadlock") + "," + caught("Deadlock") + "]")
+	caller := r.change("", `["list",["try",`+self+`],["child","main",["try",`+self+`]]]`)
+	if r.differs() {
+		caller.deliverError("Account.change")
+		caller.child("main").deliverError("Account.change")
+	}
+	caller.expectResult("[" + caught("Deadlock") + "," + caught("Deadlock") + "]")
 	r.change("", `["do",["method","Account","$TEST",{"mode":"detach"},["append",2]],["append",1]]`).expectResult(1)
 	r.expectItems("", "[1,2]")
 
@@ -53,6 +64,14 @@ func caseEntityDeadlock(r *run) {
 	calls := []*execution{r.change("-a", fmt.Sprintf(transfer, "-b")), r.change("-b", fmt.Sprintf(transfer, "-a"))}
 	for _, x := range calls {
 		x.signal("go", "0")
+	}
+	if r.differs() {
+		var refused int
+		r.until("the deadlock", func() bool {
+			refused = slices.IndexFunc(calls, func(x *execution) bool { return strings.Contains(fmt.Sprint(x.reasons()), "Deadlock") })
+			return refused >= 0
+		})
+		calls[refused].deliverError("Account.change")
 	}
 	if strings.HasPrefix(calls[0].outcome(), "FAILED") {
 		slices.Reverse(keys)
@@ -69,9 +88,17 @@ func caseEntityFailures(r *run) {
 	r.useStable()
 	r.reply("b", declined)
 	r.change("", `["append",1]`).expectResult(1)
-	for _, end := range []string{declined, `["step","b",0]`, `["wait","never",1]`, `["continue",0]`, `["append",["big",270000]]`, `["do",["delete_entity"],` + declined + `]`} {
+	const continues, oversized = `["continue",0]`, `["append",["big",270000]]`
+	bugs := map[string]string{continues: "continue", oversized: "bytes"}
+	for _, end := range []string{declined, `["step","b",0]`, `["wait","never",1]`, continues, oversized, `["do",["delete_entity"],` + declined + `]`} {
 		x := r.change("", `["do",["append",2],`+end+`]`)
-		x.expectOutcome("FAILED*")
+		if reason, isBug := bugs[end]; isBug && r.differs() {
+			x.awaitStall(reason)
+			check(r, x.ForceCancel(r.ctx, "the method has a bug"))
+			x.expectOutcome("TERMINATED*")
+		} else {
+			x.expectOutcome("FAILED*")
+		}
 		if err := x.Retry(r.ctx); !errors.Is(err, pawl.ErrConflict) {
 			r.Errorf("the retry after %s returned %v, want a conflict", end, err)
 		}
@@ -86,9 +113,14 @@ func caseEntityFailures(r *run) {
 		check(r, stop(x))
 		x.expectOutcome("TERMINATED*")
 	}
-	bad := r.begin("Account.change", `{"entityKey":"$TEST","test":5,"script":["append",4]}`)
-	bad.expectError("BadRequest")
-	bad.expectReason("test")
+	const badInput = `{"entityKey":"$TEST","test":5,"script":["append",4]}`
+	if r.differs() {
+		r.expectResponse(r.callOverHTTP("Account.change", "", badInput), http.StatusBadRequest, "*test*")
+	} else {
+		bad := r.begin("Account.change", badInput)
+		bad.expectError("BadRequest")
+		bad.expectReason("test")
+	}
 	r.expectItems("", "[1]")
 }
 
@@ -117,17 +149,27 @@ func caseEntityTimeoutAndCompensation(r *run) {
 // fields are preserved, and a state that does not fit stalls the call.
 func caseEntityChangedFields(r *run) {
 	call := func() *execution { return r.begin("Upgraded.change", methodInput("", `["append",["field","level"]]`)) }
+	stallAndTerminate := func(reasons ...string) *execution {
+		x := call()
+		x.awaitStall(reasons...)
+		check(r, x.Terminate(r.ctx, "the state is invalid"))
+		r.until("the release of the lock", func() bool { return r.entity("Upgraded", "").Running == nil })
+		return x
+	}
 	check(r, r.setEntity("Upgraded", "", `{"items":[1],"label":"old"}`))
+	if r.differs() {
+		stallAndTerminate("label", "level", "renamed")
+		check(r, r.setEntity("Upgraded", "", `{"items":[1],"label":"old","level":7}`))
+	}
 	call().expectResult(2)
 	r.expectState("Upgraded", "", `{"items":[1,7],"label":"old","level":7}`)
 
 	check(r, r.setEntity("Upgraded", "", `{"level":"high"}`))
-	x := call()
-	x.awaitStall("level")
-	check(r, x.Terminate(r.ctx, "the state is invalid"))
-	r.until("the release of the lock", func() bool { return r.entity("Upgraded", "").Running == nil })
+	x := stallAndTerminate("level")
 	check(r, r.setEntity("Upgraded", "", `{"level":9}`))
-	check(r, x.Restart(r.ctx))
+	if !x.reopen(x.Restart) {
+		x = call()
+	}
 	x.expectResult(1)
 	r.expectState("Upgraded", "", `{"items":[9],"level":9}`)
 }
@@ -167,10 +209,13 @@ func caseEntityCompensationAfterCancel(r *run) {
 // compensation, because the retry is refused if a killed attempt may have left an effect.
 func caseEntityRetryOfParent(r *run) {
 	r.reply("pay []", declined)
-	x := r.start(`["method","Account","$TEST",{},["append",["step","pay",["field","items"]]]]`)
+	const script = `["method","Account","$TEST",{},["append",["step","pay",["field","items"]]]]`
+	x := r.start(script)
 	x.expectOutcome("FAILED *")
 	r.change("", `["append",1]`).expectResult(1)
-	check(r, x.Retry(r.ctx))
+	if !x.reopen(x.Retry) {
+		x = r.start(script)
+	}
 	x.expectResult(2)
 	r.expectItems("", "[1,[1]]")
 }

@@ -104,15 +104,25 @@ func caseInlineChangedInput(r *run) {
 	r.release("think")
 	r.release("chat.model")
 	w = deploy(1)
-	model.expectResult(2)
+	if r.differs() {
+		model.stalls = true
+		r.until("the model call to stall", func() bool {
+			e, _ := model.read()
+			return e.Stalled || e.Ended != nil
+		})
+		model.expectReason("other arguments")
+	} else {
+		model.expectResult(2)
+	}
 	r.until("the step to stall", func() bool {
 		e, _ := x.read()
 		return e.Stalled || len(r.started("think 2")) > 0
 	})
-	x.expectReason("idempotency key")
+	x.expectReason(byRules(r, "idempotency key", "other arguments"))
 	w.kill()
 	deploy(0)
 	x.expectResult(1)
+	model.expectResult(byRules(r, 2, 1))
 }
 
 // An ordinary step must not take the input of an inline call as its arguments.
@@ -158,7 +168,16 @@ func caseInlineMisuse(r *run) {
 	job.expect("FAILED*")
 	job.expectReason("inline")
 	r.reply("think", `["big",11000000]`)
-	r.start(`["try",["inline","think",null,2]]`).expectOutcome(`COMPLETED {"caught":"StepFailed",*think*"type":"TooLarge"}`)
+	x := r.start(`["try",["inline","think",null,2]]`)
+	want := `*think*"type":"TooLarge"`
+	if r.differs() {
+		x.awaitParked("think")
+		x.deliverError("think")
+		if r.language == "typescript" { // The SDKs disagree; see differences.
+			want = `*bytes*"type":"Error"`
+		}
+	}
+	x.expectOutcome(`COMPLETED {"caught":"StepFailed",` + want + `}`)
 	r.expectCalls("think 2")
 }
 
@@ -168,7 +187,9 @@ func caseRerunWithResult(r *run) {
 	x := r.start(`["do",["step","a",1],["step","b",["inline","think",null,2]]]`)
 	x.expectOutcome("FAILED*")
 	x.awaitArchived()
-	check(r, x.Rerun(r.ctx, pawl.FromTask(x.task("think").Id), pawl.WithResult(7)))
+	if !x.reopen(x.Rerun, pawl.FromTask(x.task("think").Id), pawl.WithResult(7)) {
+		return
+	}
 	x.expect(echoes("a", 1, 2) + "step think COMPLETED {\"result\":7}\n" + echoes("b", 7, 8) + `COMPLETED {"result":7}`)
 	r.expectCalls("a 1, think 2, b 7")
 }

@@ -18,6 +18,18 @@ func caseSaga(r *run) {
 	r.reply("b", declined)
 	r.reply("undo 2", declined)
 	x := r.start(`["do", ["compensate","undo",["step","a",1]], ["compensate","undo",2], ["compensate","undo",3], ["step","b",4], ["compensate","undo",4]]`)
+	if r.differs() {
+		x.awaitParked("undo__2")
+		r.expectCalls("a 1, b 4, undo 3, undo 2")
+		r.checkStarts()
+		r.repeats = true
+		r.reply("undo 2", "2")
+		check(r, x.Retry(r.ctx))
+		x.expect(echoes("a", 1, 2) + registered(1, 2, 3) + `step b {"arg":4} FAILED ` + declinedOutput + "\n" +
+			undone(3) + undone(2) + undone(1) + `FAILED {"error":{"data":{"code":51},"message":"*no funds","type":"Declined"}}`)
+		r.expectCalls("a 1, b 4, undo 3, undo 2, undo 1")
+		return
+	}
 	x.expect(echoes("a", 1, 2) + registered(1, 2, 3) + `
 		step b {"arg":4} FAILED ` + declinedOutput + `
 		compensation undo {"arg":3} COMPLETED {"result":3}
@@ -158,7 +170,14 @@ func caseCompleteByHand(r *run) {
 	r.hold("a")
 	x := r.start(`["step","b",["step","a",1]]`)
 	r.awaitStart("a")
-	check(r, x.CompleteTask(r.ctx, r.prefix+"a", map[string]int{"result": 2}))
+	complete := func() error { return x.CompleteTask(r.ctx, r.prefix+"a", map[string]int{"result": 2}) }
+	if r.differs() {
+		x.expectRefused(complete)
+		r.release("a")
+		x.expect(echoes("a", 1, 2) + echoes("b", 1, 2) + `COMPLETED {"result":1}`)
+		return
+	}
+	check(r, complete())
 	r.release("a")
 	x.expect(`step a {"arg":1} COMPLETED {"result":2}` + "\n" + echoes("b", 2, 3) + `COMPLETED {"result":2}`)
 }
@@ -179,7 +198,9 @@ func caseRetryArchived(r *run) {
 	x.expect(before + `step b {"arg":2} FAILED ` + declinedOutput + "\nFAILED *")
 	x.awaitArchived()
 	r.reply("b", "2")
-	check(r, x.Retry(r.ctx))
+	if !x.reopen(x.Retry) {
+		return
+	}
 	x.expect(before + echoes("b", 2, 3) + `
 		signal s COMPLETED {"result":3}
 		COMPLETED {"result":[1,2,3]}`)
@@ -217,6 +238,17 @@ func caseRetryAfterStall(r *run) {
 	saga := r.startFunction("brittle", `["do", ["compensate","undo",0], ["panic"]]`)
 	x := r.startFunction("brittle", `["do", ["step","a",1], ["variant",["panic"],null], ["step","b",2]]`)
 	saga.stalls, x.stalls = true, true
+	if r.differs() {
+		for _, stalled := range []*execution{saga, x} {
+			r.until("more attempts than the task type allows", func() bool { return r.printed("stall hook: "+stalled.ID) > 2 })
+		}
+		saga.expectNow(registered(0) + "RUNNING")
+		check(r, saga.ForceCancel(r.ctx, "not needed"))
+		saga.expect(registered(0) + "cancellation stop COMPLETED\n" + undone(0) + "TERMINATED*")
+		x.fix()
+		x.expect(echoes("a", 1, 2) + echoes("b", 2, 3) + `COMPLETED {"result":2}`)
+		return
+	}
 	saga.expect(registered(0) + "cancellation stop COMPLETED\n" + undone(0) + "FAILED*")
 	x.expect(echoes("a", 1, 2) + "cancellation stop COMPLETED\nFAILED*")
 	r.pauseQueues(true, "brittle.v1")
@@ -234,7 +266,9 @@ func caseF30Rerun(r *run) {
 		`
 	x.expect(echoes("a", 1, 2) + echoes("b", 2, 3) + after + `COMPLETED {"result":[1,2,3]}`)
 	r.reply("b", "5")
-	check(r, x.Rerun(r.ctx, pawl.FromTask(x.task("b").Id)))
+	if !x.reopen(x.Rerun, pawl.FromTask(x.task("b").Id)) {
+		return
+	}
 	x.expect(echoes("a", 1, 2) + `step b {"arg":2} COMPLETED {"result":5}` + "\n" + after + `COMPLETED {"result":[1,5,3]}`)
 	r.expectCalls("a 1, b 2, c 3, b 2, c 3")
 }
@@ -244,7 +278,9 @@ func caseRestart(r *run) {
 	x := r.start(`["step","b",["step","a",1]]`)
 	x.expect(echoes("a", 1, 2) + echoes("b", 1, 2) + `COMPLETED {"result":1}`)
 	r.reply("a", "2")
-	check(r, x.Restart(r.ctx))
+	if !x.reopen(x.Restart) {
+		return
+	}
 	x.expect(`step a {"arg":1} COMPLETED {"result":2}` + "\n" + echoes("b", 2, 3) + `COMPLETED {"result":2}`)
 	r.expectCalls("a 1, b 1, a 1, b 2")
 }
@@ -298,7 +334,9 @@ func caseRetryWithOpenBranch(r *run) {
 		signal s DROPPED
 		FAILED *`)
 	r.reply("a", "1")
-	check(r, x.Retry(r.ctx))
+	if !x.reopen(x.Retry) {
+		return
+	}
 	x.signal("s", "2")
 	x.awaitEnd()
 	x.await(1, `COMPLETED {"result":[1,2]}`)
@@ -309,7 +347,9 @@ func caseRetryWithOpenBranch(r *run) {
 func caseRerunWithInput(r *run) {
 	x := r.start(`["step","b",["step","a",1]]`)
 	x.expect(echoes("a", 1, 2) + echoes("b", 1, 2) + `COMPLETED {"result":1}`)
-	check(r, x.Rerun(r.ctx, pawl.FromTask(x.task("a").Id), pawl.WithTaskInput(map[string]any{"test": r.name, "arg": 2})))
+	if !x.reopen(x.Rerun, pawl.FromTask(x.task("a").Id), pawl.WithTaskInput(map[string]any{"test": r.name, "arg": 2})) {
+		return
+	}
 	x.expect(echoes("a", 2, 3) + echoes("b", 2, 3) + `COMPLETED {"result":2}`)
 }
 
@@ -330,6 +370,8 @@ func caseRetryOfEach(r *run) {
 	for _, name := range []string{"a", "b", "c"} {
 		r.reply(name, "1")
 	}
-	check(r, x.Retry(r.ctx))
+	if !x.reopen(x.Retry) {
+		return
+	}
 	x.expectResult(`[[1,1,1],[1,1],` + declinedCaught + `]`)
 }

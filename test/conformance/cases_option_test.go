@@ -36,10 +36,15 @@ func caseOptionDelay(r *run) {
 	r.expectResponse(r.callOverHTTP("main?delay=1h&wait=0s", "", scriptInput(answer)), http.StatusAccepted, "*")
 	x := r.find("main", "")
 	want, q := x.delayedUntil(), x.request("ask", "1")
-	r.expectResponse(r.callOverHTTP("main?delay=2h&wait=0s", "", scriptInput("0")), http.StatusAccepted, "*")
+	repeated := "0"
+	if r.differs() {
+		r.expectResponse(r.callOverHTTP("main?delay=2h&wait=0s", "", scriptInput(repeated)), http.StatusConflict, keyConflict+"*")
+		repeated = answer
+	}
+	r.expectResponse(r.callOverHTTP("main?delay=2h&wait=0s", "", scriptInput(repeated)), http.StatusAccepted, "*")
 	r.start(`["do", ["call","main",{"key":"$TEST-new","delay":3600000,"mode":"detach"},0],
 		["method","Account","$TEST",{"delay":3600000,"mode":"detach"},["append",1]],
-		["list", ["call","main",{"key":"$TEST","delay":1,"mode":"detach"},0], ["method","Account","$TEST",{"delay":50},["field","items"]]]]`).
+		["list", ["call","main",{"key":"$TEST","delay":1,"mode":"detach"},` + repeated + `], ["method","Account","$TEST",{"delay":50},["field","items"]]]]`).
 		expectResult(`["` + x.ID + `",[]]`)
 	r.find("main", "-new").delayedUntil()
 	if got := x.delayedUntil(); !got.Equal(want) {
@@ -117,15 +122,26 @@ func caseClientCalls(r *run) {
 	x := r.begin("main", scriptInput(`["list",["wait","s",0],["wait","s",0]]`), pawl.WithKey(r.name))
 	r.awaitRounds()
 	const receiver = `["do",` + answer + `,["receive","ask",0,["reject","Declined","no funds",{"code":51}]]]`
-	got := r.evaluate(commonCode, `["do", ["send","main","s",{"id":"`+x.ID+`","key":"k"},1], ["send","main","s",{"id":"`+x.ID+`","key":"k"},2],
+	second := byRules(r, "2", "1") // the body of a call that repeats a key
+	secondStart := byRules(r, "", `,"start":`+receiver)
+	got := r.evaluate(commonCode, `["do", ["send","main","s",{"id":"`+x.ID+`","key":"k"},1], ["send","main","s",{"id":"`+x.ID+`","key":"k"},`+second+`],
 		["call","main",{"key":"$TEST-late","delay":3600000,"mode":"detach"},0], ["list", ["find","main","$TEST"],
-		["request","main","ask",{"to":"$TEST-cart","key":"k","start":`+receiver+`},1], ["request","main","ask",{"to":"$TEST-cart","key":"k"},2],
+		["request","main","ask",{"to":"$TEST-cart","key":"k","start":`+receiver+`},1], ["request","main","ask",{"to":"$TEST-cart","key":"k"`+secondStart+`},`+second+`],
 		["try",["request","main","ask",{"to":"$TEST-cart"},3]], ["entity_items","Account","$TEST"],
-		["method","Account","$TEST",{"key":"k"},["append",4]], ["method","Account","$TEST",{"key":"k"},["append",5]],
+		["method","Account","$TEST",{"key":"k"},["append",4]], ["method","Account","$TEST",{"key":"k"},["append",`+byRules(r, "5", "4")+`]],
 		["try",["method","Account","$TEST",{},`+declined+`]], ["entity_items","Account","$TEST"]]]`)
 	rejection := json.RawMessage(declinedCaught)
 	if want := toJSON([]any{x.ID, 1, 1, rejection, []int{}, 1, 1, rejection, []int{4}}); got != want {
 		r.Errorf("the client has the wrong results\n got: %s\nwant: %s", got, want)
+	}
+	if r.differs() {
+		for _, script := range []string{
+			`["send","main","s",{"id":"` + x.ID + `","key":"k"},2]`,
+			`["request","main","ask",{"to":"$TEST-cart","key":"k"` + secondStart + `},2]`,
+			`["method","Account","$TEST",{"key":"k"},["append",5]]`,
+		} {
+			r.expectClientError(commonCode, script, keyConflict)
+		}
 	}
 	x.signal("s", "3")
 	x.expectResult("[1,3]")

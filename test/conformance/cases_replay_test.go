@@ -41,6 +41,10 @@ func caseF11ErrorClass(r *run) {
 	r.apply(r.taskType("twice", `"retryCount":1,"retryDelaySeconds":0`))
 	r.reply("twice", `["error","no funds"]`)
 	x := r.start(`["do", ["note",["try",["step","twice",1]]], ["step","a",["notes"]], ["wait","go",0], ["notes"]]`)
+	if r.differs() {
+		x.awaitParked("twice")
+		x.deliverError("twice")
+	}
 	x.replayOnce()
 	const caught = `[{"caught":"StepFailed","data":null,"message":"no funds","type":"CardDeclined"}]`
 	x.expect(`
@@ -53,9 +57,33 @@ func caseF11ErrorClass(r *run) {
 	}
 }
 
+// With the option on_error, the function gets the last error of a step under both rule sets, and also in a replay.
+func caseOnError(r *run) {
+	r.useStable()
+	r.repeats = true
+	r.apply(r.taskType("twice", `"retryCount":1,"retryDelaySeconds":0`))
+	r.reply("twice", `["error","no funds"]`)
+	x := r.start(`["list", ["try",["step_raising","twice",1]], ["wait","go",0]]`)
+	x.replayOnce()
+	x.expectResult("[" + caught("CardDeclined") + ",0]")
+	if n := len(r.started("twice")); n != 2 {
+		r.Errorf("the step has run %d times, want 2", n)
+	}
+}
+
 // An argument differs in every replay, as a stack trace does.
 func caseF12UnstableArgument(r *run) {
-	x := r.start(`["list", ["step","a",["unstable"]], ["do",["wait","go",0],0]]`)
+	x := r.startFunction("fragile", `["list", ["step","a",["unstable"]], ["do",["wait","go",0],0]]`)
+	if r.differs() {
+		r.awaitStart("a")
+		x.awaitSuspended()
+		x.signal("go", "0")
+		x.awaitStall("_a", "arguments")
+		r.expectCalls("a " + toJSON(r.started("a")[0].Arg))
+		check(r, x.ForceCancel(r.ctx, "no replay can repeat the argument"))
+		x.expectOutcome("TERMINATED*")
+		return
+	}
 	x.replayOnce()
 	x.awaitEnd()
 	arg := toJSON(r.started("a")[0].Arg)

@@ -62,12 +62,19 @@ func caseRequestsAcrossContinue(r *run) {
 func caseRequestRepeatedWithStart(r *run) {
 	r.hold("a 1")
 	first := r.askOrStart(answerAfterStep, 1, pawl.WithKey("click"))
-	repeated := r.askOrStart(answerAfterStep, 2, pawl.WithKey("click"))
+	repeat := func(payload int) *execution {
+		if r.differs() {
+			r.expectKeyConflict("main.ask", askInput(answerAfterStep, payload), "click")
+			payload = 1
+		}
+		return r.askOrStart(answerAfterStep, payload, pawl.WithKey("click"))
+	}
+	repeated := repeat(2)
 	r.release("a 1")
 	repeated.expectResult(1)
 	first.awaitArchived()
 	first.target().awaitArchived()
-	r.askOrStart(answerAfterStep, 3, pawl.WithKey("click")).expectResult(1)
+	repeat(3).expectResult(1)
 	r.askOrStart(answerAfterStep, 4, pawl.WithKey("another click")).expectResult(4)
 	r.expectCalls("a 1, a 4")
 }
@@ -120,7 +127,11 @@ func caseRequestCanceledAndRerun(r *run) {
 	r.release("a 1")
 	x.expectResult("null")
 	r.reply("a", "7")
-	check(r, x.Rerun(r.ctx, pawl.FromTask(x.task("b").Id)))
+	if !x.reopen(x.Rerun, pawl.FromTask(x.task("b").Id)) {
+		last.expectResult(3)
+		r.expectCalls("b 0, a 1, a 3")
+		return
+	}
 	x.expectResult("null")
 	last.expectResult(3)
 	r.expectCalls("b 0, a 1, a 3, b 0, a 1, a 3")
@@ -160,9 +171,14 @@ func caseRequestFullInbox(r *run) {
 	if r.expectResponse(refused, http.StatusTooManyRequests, "*unread messages*"); refused.header.Get("Retry-After") == "" {
 		r.Error("the refusal has no Retry-After header")
 	}
-	r.start(fmt.Sprintf(`["list", ["try",["request","main","ask",{"id":%q},["big",50000]]],
-		["try",["request","main","ask",{"id":%[1]q,"mode":"detach"},["big",50000]]], ["try",["send","main","s",{"id":%[1]q},["big",50000]]]]`, x.ID)).
-		expectResult(fmt.Sprintf("[%s,%[1]s,%[1]s]", caught("Exhausted")))
+	sender := r.start(fmt.Sprintf(`["list", ["try",["request","main","ask",{"id":%q},["big",50000]]],
+		["try",["request","main","ask",{"id":%[1]q,"mode":"detach"},["big",50000]]], ["try",["send","main","s",{"id":%[1]q},["big",50000]]]]`, x.ID))
+	if r.differs() {
+		for _, name := range []string{"main.ask", "main.ask", "s"} {
+			sender.deliverError(name)
+		}
+	}
+	sender.expectResult(fmt.Sprintf("[%s,%[1]s,%[1]s]", caught("Exhausted")))
 	check(r, blocker.Cancel(r.ctx, "not needed"))
 	blocker.awaitEnd()
 	x.signal("go", "0")
@@ -173,12 +189,19 @@ func caseRequestFullInbox(r *run) {
 func caseRequestFromFunction(r *run) {
 	const receiver = `["do", ["repeat",2,["receive","notify",0,["step","a",["payload"]]]], ` + answerAfterStep + `,
 		["receive","ask",0,["reject","Declined","no funds",{"code":51}]], ` + answerAfterStep + `]`
-	x := r.start(`["do", ["note",["try",["request","main","ask",{"to":"$TEST"},0]]],
-		["request","main","notify",{"to":"$TEST","mode":"detach","start":` + receiver + `},1],
+	const compensation = `["request","main","ask",{"to":"$TEST","mode":"compensate"},5]`
+	x := r.startFunction("fragile", `["do", ["note",["try",["request","main","ask",{"to":"$TEST"},0]]],
+		["request","main","notify",{"to":"$TEST","mode":"detach","start":`+receiver+`},1],
 		["note",["request","main","notify",{"to":"$TEST"},2]],
 		["repeat",2,["note",["request","main","ask",{"to":"$TEST","key":"once"},3]]],
 		["note",["try",["request","main","ask",{"to":"$TEST"},4]]],
-		["request","main","ask",{"to":"$TEST","mode":"compensate"},5], ["wait","go",0], ["step","echo",["notes"]], ` + declined + `]`)
+		["variant",`+compensation+`,null], ["wait","go",0], ["step","echo",["notes"]], `+declined+`]`)
+	if r.differs() {
+		x.deliverError("main.ask")
+		x.awaitStall("compensation", "keyed child")
+		x.fix()
+		r.start(`["do",` + compensation + `,` + declined + `]`).expectError("Declined")
+	}
 	x.replayOnce()
 	x.expectError("Declined")
 	x.await(1, `step echo {"arg":[`+caught("NotRunning")+`,null,3,3,`+declinedCaught+`]} COMPLETED *`)
@@ -191,6 +214,9 @@ func caseSendFromFunction(r *run) {
 	x := r.start(`["do", ["send","main","s",{"id":"` + receiver.ID + `"},1], ["repeat",2,["send","main","s",{"to":"$TEST"},{"n":2}]],
 		["wait","go",0], ["send","main","go",{"to":"$TEST"},0], ["try",["send","main","s",{"to":"$TEST-absent"},3]]]`)
 	x.replayOnce()
+	if r.differs() {
+		x.deliverError("s")
+	}
 	x.expectOutcome("COMPLETED " + caught("NotRunning"))
 	x.await(3, `send s * COMPLETED {"workflowId":"`+receiver.ID+`"}`)
 	receiver.expectResult(`[1,{"n":2},{"n":2},{"caught":"TimedOut"}]`)

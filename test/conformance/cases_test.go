@@ -99,6 +99,7 @@ var cases = []func(*run){
 	caseConcurrencyLimit,
 	caseRetryAfterAndBreaker,
 	caseStepTimeout,
+	caseOnError,
 	caseIdempotencyKeys,
 	caseGracefulShutdown,
 	caseStepDefaults,

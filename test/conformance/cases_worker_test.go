@@ -145,10 +145,14 @@ func caseF27PoisonStep(r *run) {
 		return "1"
 	})
 	x := r.start(`["try",["step","a",1]]`)
+	if r.differs() {
+		x.awaitParked("a")
+		x.deliverError("a")
+	}
 	x.expect(`
-		step a {"arg":1} TIMED_OUT
+		step a {"arg":1} ` + byRules(r, "TIMED_OUT", "FAILED *") + `
 		COMPLETED {"caught":"StepFailed",*}`)
-	if attempts := x.task("a").Retry + 1; attempts != 2 {
+	if attempts := x.attempts("a"); attempts != 2 {
 		r.Errorf("the step has had %d attempts, want 2", attempts)
 	}
 }
@@ -202,7 +206,7 @@ func caseRetryAfterAndBreaker(r *run) {
 	r.spareWorkers()
 	r.repeats = true
 	r.deploy(basicCode)
-	r.apply("[" + r.taskType("a", `"retryCount":0`) + `,
+	r.apply("[" + r.taskType("a", `"retryCount":0`) + "," + r.taskType("b", `"retryCount":2,"retryDelaySeconds":0`) + `,
 		{"policy":"$PREFIXpause", "taskTypes":["$PREFIXa"], "key":"${input.arg}", "retryAfter":{"maxSeconds":3600}},
 		{"policy":"$PREFIXbreaker", "taskTypes":["$PREFIXb"],
 			"circuitBreaker":{"failures":1, "of":1, "openSeconds":3600, "maxOpenSeconds":3600, "whileOpen":"FAIL"}}]`)
@@ -215,6 +219,13 @@ func caseRetryAfterAndBreaker(r *run) {
 	r.reply("b", `["error","down"]`)
 	x := r.start(`["list", ["step","a","busy"], ["try",["step","b",1]]]`)
 	for attempt := uint32(1); attempt <= 2; attempt++ { // The first attempt is local, and the second one is queued.
+		if r.differs() {
+			r.until("the delayed attempt", func() bool { return x.task("a").GetRetry() == attempt })
+			if due := x.task("a").Due.AsTime(); time.Until(due) < time.Hour-*deadline {
+				r.Errorf("the next attempt is due at %v, want a delay of an hour", due)
+			}
+			check(r, x.Resolve(r.ctx, r.prefix+"a", pawl.ResolveAgain()))
+		}
 		r.until("the pause of the key", func() bool {
 			if x.task("a").GetRetry() != attempt {
 				return false
@@ -227,6 +238,16 @@ func caseRetryAfterAndBreaker(r *run) {
 			COMPLETED {"result":"other"}`)
 		_, err := r.client.Policies().Close(r.ctx, &apiv1.ClosePolicyRequest{Name: r.prefix + "pause", Key: new("busy")})
 		check(r, err)
+	}
+	if r.differs() {
+		x.awaitParked("b")
+		x.expectReason("circuit_open")
+		r.reply("b", "1")
+		_, err := r.client.Policies().Close(r.ctx, &apiv1.ClosePolicyRequest{Name: r.prefix + "breaker"})
+		check(r, err)
+		check(r, x.Retry(r.ctx))
+		x.expectResult(`["done",1]`)
+		return
 	}
 	x.expect(`
 		step a {"arg":"busy"} COMPLETED {"result":"done"}
@@ -242,6 +263,16 @@ func caseStepTimeout(r *run) {
 	r.apply(`{"name":"$PREFIXtimed","retryCount":0,"timeoutSeconds":1,"responseTimeoutSeconds":1}`)
 	r.hold("timed")
 	x := r.start(`["try",["step","timed",1]]`)
+	if r.differs() {
+		x.awaitParked("timed")
+		r.point()
+		if skipped, err := x.RetryStalled(r.ctx); err != nil || len(skipped) != 1 {
+			r.Errorf("the retry has returned %v and %v, want one skipped call", skipped, err)
+		}
+		x.resolve("timed", apiv1.ResolveCallRequest_RESULT, `{"result":2}`)
+		x.expectResult(2)
+		return
+	}
 	x.awaitEnd()
 	r.point() // On a busy machine, the step can time out before it starts.
 	x.expect(`
@@ -329,7 +360,7 @@ func caseF31Stream(r *run) {
 func caseF32SkippedTime(outer *run) {
 	const day = 24 * time.Hour
 	outer.leaveRounds()
-	newSuite(outer.T, outer.mode, outer.programs, startInProcess(outer.T)).runInParallel([]func(*run){func(r *run) {
+	newSuite(outer.T, outer.rules, outer.mode, outer.programs, startInProcess(outer.T)).runInParallel([]func(*run){func(r *run) {
 		r.spareWorkers()
 		r.repeats = true
 		r.deploy(basicCode)

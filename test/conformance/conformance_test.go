@@ -24,6 +24,7 @@ import (
 var (
 	serverBinary = flag.String("pawl", "", "the pawl binary; without it, only a few cases run")
 	languageList = flag.String("languages", "", "directories in programs, separated by spaces or commas; all by default")
+	rulesList    = flag.String("rules", "", "forward-only or classic; both by default")
 	modeList     = flag.String("modes", "", "plain, replay or faults, separated by spaces or commas; all by default")
 	casePattern  = flag.String("cases", "", "a regular expression that selects cases")
 	deadline     = flag.Duration("deadline", 10*time.Minute, "the time limit of a case; the default allows for a busy machine")
@@ -38,8 +39,19 @@ const (
 	faults mode = "faults"
 )
 
+// rules selects how the programs declare their functions and entities.
+type rules string
+
+const (
+	forwardOnly rules = "forward-only"
+	classic     rules = "classic"
+)
+
 // programs holds the commands that start the program under test and the Go program.
-type programs struct{ tested, reference string }
+type programs struct {
+	tested, reference string
+	language          string // of the program under test
+}
 
 func TestConformance(t *testing.T) {
 	if *serverBinary == "" {
@@ -48,40 +60,51 @@ func TestConformance(t *testing.T) {
 	runSuites(t, startProcesses)
 }
 
-// runSuites runs the selected cases on a new cluster for each language and mode.
+// runSuites runs the selected cases on a new cluster for each language, rule set and mode.
 func runSuites(t *testing.T, startCluster func(*testing.T) cluster) {
 	selected := selectCases(t, *casePattern)
 	reference := buildReference(t)
-	modes := choose(t, *modeList, []string{string(plain), string(replay), string(faults)})
+	ruleSets := choose(t, *rulesList, []rules{forwardOnly, classic})
+	modes := choose(t, *modeList, []mode{plain, replay, faults})
 	for _, language := range choose(t, *languageList, languages(t)) {
 		t.Run(language, func(t *testing.T) {
-			p := programs{tested: reference, reference: reference}
+			p := programs{tested: reference, reference: reference, language: language}
 			if language != "go" {
 				p.tested = prepare(t, language)
 			}
-			var all sync.WaitGroup
-			for _, m := range modes {
-				all.Go(func() {
-					t.Run(m, func(t *testing.T) { newSuite(t, mode(m), p, startCluster(t)).runCases(selected) })
-				})
+			for _, rules := range ruleSets {
+				var all sync.WaitGroup
+				for _, m := range modes {
+					all.Go(func() {
+						t.Run(suiteName(rules, m), func(t *testing.T) { newSuite(t, rules, m, p, startCluster(t)).runCases(selected) })
+					})
+				}
+				all.Wait()
 			}
-			all.Wait()
 		})
 	}
+}
+
+// suiteName returns the name of a subtest. test/released expects the classic names to be the same in every release.
+func suiteName(r rules, m mode) string {
+	if r == classic {
+		return string(m)
+	}
+	return string(r) + "-" + string(m)
 }
 
 // TestSmoke keeps the driver and the Go program working between runs of the whole suite.
 func TestSmoke(t *testing.T) {
 	seed.SkipIfShort(t)
 	reference := buildReference(t)
-	newSuite(t, replay, programs{reference, reference}, startInProcess(t)).runCases(selectCases(t, "F0[1-3]|F1[01]|Payloads|Saga"))
+	newSuite(t, forwardOnly, replay, programs{reference, reference, "go"}, startInProcess(t)).runCases(selectCases(t, "F0[1-3]|F1[01]|Payloads|Saga"))
 }
 
 // choose returns the items that a flag lists, or all of them.
-func choose(t *testing.T, list string, all []string) []string {
-	chosen := strings.Fields(strings.ReplaceAll(list, ",", " "))
-	for _, item := range chosen {
-		if !slices.Contains(all, item) {
+func choose[T ~string](t *testing.T, list string, all []T) (chosen []T) {
+	for item := range strings.FieldsSeq(strings.ReplaceAll(list, ",", " ")) {
+		chosen = append(chosen, T(item))
+		if !slices.Contains(all, T(item)) {
 			t.Fatalf("found %q, want one of %v", item, all)
 		}
 	}

@@ -68,7 +68,8 @@ func (r *run) send(ctx context.Context, name, script string) (*pawl.Execution[an
 // registerFunction creates the definition of a function whose worker has not started yet.
 func (r *run) registerFunction(name string) {
 	r.Helper()
-	_, err := r.client.Functions().Register(r.ctx, &apiv1.RegisterFunctionRequest{Name: r.prefix + name, Version: 1})
+	durable := r.rules == forwardOnly
+	_, err := r.client.Functions().Register(r.ctx, &apiv1.RegisterFunctionRequest{Name: r.prefix + name, Version: 1, ForwardOnly: durable, Strict: durable})
 	check(r, err)
 }
 
@@ -278,6 +279,7 @@ func (x *execution) records() (lines []string) {
 		lines = append(lines, strings.Join(slices.DeleteFunc(parts, func(p string) bool { return p == "" || p == "{}" }), " "))
 	}
 	e, tasks := x.read()
+	x.r.checkRules(e, tasks)
 	inputs, calls := map[string]string{}, x.calls()
 	for _, t := range tasks {
 		inputs[t.Ref] = t.Input

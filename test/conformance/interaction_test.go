@@ -36,7 +36,11 @@ func (x *execution) request(name, payload string) *execution {
 // askOrStart sends the request ask to the case's key, and starts main with the script if necessary.
 func (r *run) askOrStart(script string, payload int, opts ...pawl.StartOption) *execution {
 	r.Helper()
-	return r.begin("main.ask", fmt.Sprintf(`{"key":"$TEST","start":%s,"payload":%d}`, scriptInput(script), payload), opts...)
+	return r.begin("main.ask", askInput(script, payload), opts...)
+}
+
+func askInput(script string, payload int) string {
+	return fmt.Sprintf(`{"key":"$TEST","start":%s,"payload":%d}`, scriptInput(script), payload)
 }
 
 // target returns the execution that has received a request.

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -36,6 +37,8 @@ type run struct {
 
 	// sharesKey maps the reference name of a call to that of the earlier call whose work it repeats.
 	sharesKey map[string]string
+
+	hasDifference atomic.Bool // see differs
 
 	rounds []*round // empty without faults
 	chosen []int    // the point for each round
@@ -87,6 +90,7 @@ func (r *run) execute(t *testing.T, c func(*run)) {
 	}
 	c(r)
 	r.checkStarts()
+	r.checkDifference()
 	check(r, r.missedFault())
 }
 
@@ -253,7 +257,7 @@ func (r *run) printed(text string) (n int) {
 	return n
 }
 
-var namedOperation = regexp.MustCompile(`\["(step|inline|compensate|child|detach|call|method|request|send|step_in|entity_items|find)", *"`)
+var namedOperation = regexp.MustCompile(`\["(step|step_raising|inline|compensate|child|detach|call|method|request|send|step_in|entity_items|find)", *"`)
 
 // qualify adds the prefix to the steps and functions in a script or a definition. It also replaces
 // $PREFIX and $TEST, for the other places that need them.

@@ -32,11 +32,12 @@ const (
 	slotsWithFaults = 1000
 )
 
-// suite runs the cases of one language and mode on one cluster.
+// suite runs the cases of one language, rule set and mode on one cluster.
 type suite struct {
-	t    *testing.T
-	mode mode
-	seed uint64
+	t     *testing.T
+	rules rules
+	mode  mode
+	seed  uint64
 	programs
 	cluster
 	client *pawl.Client
@@ -60,8 +61,8 @@ var commonCode = code{
 		[]step{{Name: "echo", Kind: "echo"}, {Name: "typed", Kind: "sample"}, {Name: "pay", Kind: "driven", Compensation: "undo"}}, inlineSteps),
 }
 
-func newSuite(t *testing.T, m mode, p programs, c cluster) *suite {
-	s := &suite{t: t, mode: m, seed: seed.Of(t), programs: p, cluster: c}
+func newSuite(t *testing.T, rules rules, m mode, p programs, c cluster) *suite {
+	s := &suite{t: t, rules: rules, mode: m, seed: seed.Of(t), programs: p, cluster: c}
 	ctx, cancel := context.WithTimeout(t.Context(), *deadline)
 	defer cancel()
 	s.client = c.dial(ctx, t, pawl.WithAddresses(c.addresses...))

@@ -180,11 +180,12 @@ func (r *run) configuration(c code, worker int) string {
 	}
 	config := struct {
 		code
-		Driver string `json:"driver"`
-		Eager  bool   `json:"eager"`
+		Driver      string `json:"driver"`
+		Eager       bool   `json:"eager"`
+		ForwardOnly bool   `json:"forwardOnly"`
 	}{
 		code{Functions: []function{}, Steps: []step{}, Entities: []entity{}, Domain: c.Domain, StepDomain: c.StepDomain, Concurrency: cmp.Or(c.Concurrency, 128), Run: c.Run},
-		fmt.Sprint(r.driver, "/steps/", worker), r.mode == replay,
+		fmt.Sprint(r.driver, "/steps/", worker), r.mode == replay, r.rules == forwardOnly,
 	}
 	for _, f := range c.Functions {
 		config.Functions = append(config.Functions, function{r.prefix + f.Name, max(f.Version, 1), f.Variant, qualified(f.Dropped), f.Triggers, f.Requests, f.MessageOrder})
@@ -215,6 +216,17 @@ func (r *run) evaluate(c code, script string) string {
 	}
 	r.Fatal("the program has printed no result")
 	return ""
+}
+
+// expectClientError is like evaluate, but the program must fail and print the text.
+func (r *run) expectClientError(c code, script, text string) {
+	r.Helper()
+	c.Run = json.RawMessage(r.qualify(script))
+	w := r.launch(c)
+	r.until("the client to exit", func() bool { return !w.running() })
+	if state := w.cmd.ProcessState; state.Success() || !strings.Contains(w.log.text(), text) {
+		r.Errorf("%s has ended with %v, want the error %q", script, state, text)
+	}
 }
 
 // stop shuts a worker down gracefully.

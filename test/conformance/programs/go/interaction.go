@@ -85,11 +85,15 @@ func declareEntities() {
 
 func declareEntity[S any](name string, initial S) {
 	entity := pawl.NewEntity(name, pawl.InitialState(initial))
+	var opts []pawl.FunctionOption
+	if config.ForwardOnly {
+		opts = append(opts, pawl.Rules("0.6"))
+	}
 	for variant, method := range []string{"change", "revert"} {
 		methods[name+"."+method] = pawl.NewMethod(entity, method, func(c *pawl.Context, state *S, in functionInput) (any, error) {
 			run := &functionRun{variant: variant, futures: map[string]*pawl.Future[any]{}, state: any(state).(entityState)}
 			return scope{ctx: c, test: in.Test, run: run}.eval(in.Script)
-		})
+		}, opts...)
 	}
 }
 

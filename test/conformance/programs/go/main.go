@@ -46,6 +46,7 @@ var config struct {
 	Domain      string
 	StepDomain  string
 	Eager       bool
+	ForwardOnly bool
 	Concurrency int
 	Run         any
 }
@@ -78,7 +79,8 @@ func main() {
 	if err := json.Unmarshal([]byte(os.Getenv("CONFORMANCE")), &config); err != nil {
 		log.Fatalf("CONFORMANCE: %v", err)
 	}
-	declare()
+	declareFunctions()
+	declareSteps()
 	declareEntities()
 	if config.Run != nil {
 		value, err := scope{ctx: context.Background()}.eval(config.Run)
@@ -110,7 +112,11 @@ func deny(name string) pawl.Middleware {
 	}
 }
 
-func declare() {
+func declareFunctions() {
+	declare := pawl.NewFunction[functionInput, any]
+	if config.ForwardOnly {
+		declare = pawl.NewDurable
+	}
 	for _, f := range config.Functions {
 		opts := []pawl.FunctionOption{pawl.Version(f.Version), pawl.Dropped(f.Dropped...)}
 		if f.MessageOrder != "" {
@@ -126,11 +132,14 @@ func declare() {
 		if f.Requests {
 			declareRequests(f.Name)
 		}
-		pawl.NewFunction(f.Name, func(c *pawl.Context, in functionInput) (any, error) {
+		declare(f.Name, func(c *pawl.Context, in functionInput) (any, error) {
 			run := &functionRun{name: f.Name, variant: f.Variant, futures: map[string]*pawl.Future[any]{}}
 			return scope{ctx: c, test: in.Test, run: run}.eval(in.Script)
 		}, opts...)
 	}
+}
+
+func declareSteps() {
 	for _, s := range config.Steps {
 		if s.Kind == "sample" {
 			sampleSteps[s.Name] = pawl.NewStep(s.Name, func(ctx context.Context, in stepInput) (out sample, err error) {

@@ -77,7 +77,7 @@ func (s scope) eval(script any) (any, error) {
 			return values[len(o)-1], nil
 		}
 		return values, nil
-	case "step", "compensate", "emit", "note", "checkpoint", "reply", "append":
+	case "step", "step_raising", "compensate", "emit", "note", "checkpoint", "reply", "append":
 		value, err := s.eval(o[len(o)-1])
 		if err != nil {
 			return nil, err
@@ -150,6 +150,9 @@ func (s scope) use(op string, o operands, value any) (any, error) {
 	if op == "compensate" {
 		pawl.Compensate(s.ctx.(*pawl.Context), step, in)
 		return nil, nil
+	}
+	if op == "step_raising" {
+		step = step.OnError(pawl.Raise)
 	}
 	return step.Call(s.ctx, in)
 }

@@ -6,12 +6,13 @@ block. With CONFORMANCE_ASYNC=1, the functions are async def.
 
 import contextlib
 import copy
+import hashlib
 import http.client
 import inspect
+import itertools
 import json
 import logging
 import os
-import random
 import threading
 import time
 from collections.abc import Callable, Coroutine, Iterator, Sequence
@@ -27,11 +28,13 @@ import pawl
 
 CONFIG = json.loads(os.environ["CONFORMANCE"])
 ASYNC = os.environ.get("CONFORMANCE_ASYNC") == "1"
+FORWARD_ONLY: bool = CONFIG.get("forwardOnly", False)
 STEPS: dict[str, Any] = {}
 FUNCTIONS: dict[str, Any] = {}
 ENTITIES: dict[str, type] = {}
 REQUESTS: dict[tuple[str, str], pawl.RequestType[Any, Any]] = {}
 IS_CLIENT = CONFIG["run"] is not None
+UNSTABLE_CALLS = itertools.count()
 log = logging.getLogger("conformance")
 log.addHandler(pawl.TaskLogHandler())
 
@@ -60,6 +63,11 @@ class Sample:
 
 def summarize(value: Any) -> Any:
     return [value.at.astimezone(UTC).year, sum(value.pair), value.names[7]] if isinstance(value, Sample) else value
+
+
+def unstable() -> str:
+    """Returns another string in each call. It uses no random generator, which would stall a forward-only function."""
+    return hashlib.sha256(f"{os.getpid()} {next(UNSTABLE_CALLS)}".encode()).hexdigest()
 
 
 def run_blocking(coroutine: Coroutine[Any, Any, Any]) -> Any:
@@ -129,7 +137,7 @@ class Scope:
             case ["not_json"]:
                 return object()
             case ["unstable"]:
-                return os.urandom(8).hex()
+                return unstable()
             case ["print", text]:
                 os.write(1, f"{text}\n".encode())
                 return None
@@ -238,7 +246,7 @@ class Scope:
             case ["all" | "shuffled" as operation, *scripts]:
                 order = list(range(len(scripts)))
                 if operation == "shuffled":
-                    random.shuffle(order)
+                    order.sort(key=lambda _: unstable())
                 values = await settled(pawl.each(styled(lambda index: self.eval(scripts[index])), order))
                 return [values[order.index(index)] for index in range(len(order))]
             case ["race", *scripts]:
@@ -277,6 +285,8 @@ class Scope:
             case ["step_in", name, domain, e]:
                 step = (STEPS.get(name) or pawl.remote_step(name)).options(domain=await self.eval(domain))
                 return await settled(step(test=self.test, arg=await self.eval(e)))
+            case ["step_raising", name, e]:
+                return await settled(STEPS[name].options(on_error="raise")(test=self.test, arg=await self.eval(e)))
             case ["find", name, key]:
                 return FUNCTIONS[name].find(key).id
         return NotImplemented
@@ -418,7 +428,8 @@ def declare_function(
         return await Scope(test, variant, function=name).eval(script)
 
     declared = [pawl.Cron(t["name"], t["cron"], input=t["input"]) if "cron" in t else pawl.Event(**t) for t in triggers]
-    declare = pawl.function(name=name, version=version, dropped=dropped, triggers=declared, message_order=order)
+    decorator: Callable[..., Any] = pawl.durable if FORWARD_ONLY else pawl.function
+    declare = decorator(name=name, version=version, dropped=dropped, triggers=declared, message_order=order)
     FUNCTIONS[name] = declare(awaiting if ASYNC else blocking)
     if requests:
         REQUESTS[name, "ask"] = pawl.request(name, "ask", returns=Any, starts=True)
@@ -442,7 +453,8 @@ def declare_entity(name: str, variant: int) -> None:
         ("level", int, 7) if variant else ("label", str, "none"),
     ]
     methods = {"change": entity_method(0), "revert": entity_method(1)}
-    ENTITIES[name] = pawl.entity(name=name)(make_dataclass("State", fields, namespace=methods))
+    declare = pawl.entity(name=name, rules="0.6" if FORWARD_ONLY else None)
+    ENTITIES[name] = declare(make_dataclass("State", fields, namespace=methods))
 
 
 @contextlib.contextmanager

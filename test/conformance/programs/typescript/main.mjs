@@ -1,5 +1,7 @@
 // The conformance program of the TypeScript SDK. test/conformance/README.md specifies its behaviour.
+import { createHash } from 'node:crypto'
 import { request } from 'node:http'
+import { createRequire } from 'node:module'
 import { json, text } from 'node:stream/consumers'
 import { setTimeout } from 'node:timers/promises'
 import * as pawl from '../../../../sdk/typescript/dist/esm/index.js'
@@ -43,8 +45,19 @@ function objectSchema(fields) {
   return { '~standard': { version: 1, validate } }
 }
 
+/** Returns the schema of a method's input. The SDK can register only a Zod schema, and only forward-only code does so. */
+function methodSchema() {
+  if (!config.forwardOnly) return objectSchema({ test: (value) => typeof value === 'string' })
+  const { z } = createRequire(import.meta.resolve('../../../../sdk/typescript/package.json'))('zod')
+  return z.object({ test: z.string(), script: z.unknown() })
+}
+
 const summary = ({ at, pair, names }) => [at.getUTCFullYear(), pair[0] + pair[1], names.get(7)]
 const indexes = (count) => Array.from({ length: count }, (_, i) => i)
+
+let unstableCalls = 0
+/** Returns another string in each call. It uses no random generator, which would stall a forward-only function. */
+const unstable = () => createHash('sha256').update(`${process.pid} ${unstableCalls++}`).digest('hex')
 
 const functions = new Map()
 const requests = new Map()
@@ -71,7 +84,7 @@ const operations = {
   panic: () => Promise.reject('boom'),
   big: (s, length) => 'x'.repeat(length),
   not_json: () => new Map(),
-  unstable: () => String(Math.random()),
+  unstable,
   print: (s, text) => console.log(text),
   context: () => pawl.context(),
 
@@ -84,6 +97,8 @@ const operations = {
   check: async () =>
     Object.fromEntries((await pawl.check()).map((f) => [f.executionId, f.stalls ? 'stalls' : 'changes'])),
 
+  step_raising: async (s, name, script) =>
+    stepNamed(name).options({ onError: 'raise' })({ test: s.test, arg: await evaluate(s, script) }),
   task: (s, name, input) => pawl.task(name)(input),
   workflow: (s, name, input) => pawl.workflow(name)(input),
   child: ({ test }, name, script) => pawl.remoteFn(name)({ test, script }),
@@ -111,7 +126,7 @@ const operations = {
   all: (s, ...scripts) => pawl.each(scripts, (script) => evaluate(s, script)),
   async shuffled(s, ...scripts) {
     const values = []
-    const order = scripts.map((_, i) => [Math.random(), i]).sort(([a], [b]) => a - b)
+    const order = scripts.map((_, i) => [unstable(), i]).sort()
     await pawl.each(order, async ([, i]) => (values[i] = await evaluate(s, scripts[i])))
     return values
   },
@@ -273,7 +288,7 @@ const interpret = (scope, { test, script }) =>
 for (const { name, version, variant, dropped, triggers, messageOrder, requests: hasRequests } of config.functions) {
   const options = { version, dropped, messageOrder, triggers: triggers?.map(toTrigger) }
   const body = (input) => interpret({ fn: name, variant }, input)
-  functions.set(name, pawl.fn(name, options, body))
+  functions.set(name, (config.forwardOnly ? pawl.durableFn : pawl.fn)(name, options, body))
   if (!hasRequests) continue
   requests.set(name, {
     ask: pawl.request(name, 'ask', { starts: true }),
@@ -282,10 +297,11 @@ for (const { name, version, variant, dropped, triggers, messageOrder, requests: 
   })
 }
 for (const { name, variant } of config.entities ?? []) {
-  const input = objectSchema({ test: (value) => typeof value === 'string' })
+  const input = methodSchema()
   const method = (variant) => pawl.method({ input }, (state, input) => interpret({ state, variant }, input))
   const defaults = variant ? { items: [], level: 7 } : { items: [], label: 'none' }
-  entities.set(name, pawl.entity(name, defaults, { change: method(0), revert: method(1) }))
+  const options = config.forwardOnly ? { rules: '0.6' } : {}
+  entities.set(name, pawl.entity(name, defaults, { change: method(0), revert: method(1) }, options))
 }
 for (const { name, kind, was, strict, shared, compensation, retries, timeout, progress } of config.steps) {
   const body = (input) => (kind === 'echo' ? input.arg : drive(name, input))
