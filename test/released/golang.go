@@ -85,11 +85,11 @@ func (r *release) goPrograms() (programs []*program) {
 	return programs
 }
 
-// goTestsRepeatedIn returns the tests of an older SDK package whose files are identical in the last release.
+// goTestsRepeatedIn returns the tests of an older SDK package whose files are identical in a later release.
 // It omits the tests that have an expected failure.
-func (p *program) goTestsRepeatedIn(last *release) (tests []string) {
+func (p *program) goTestsRepeatedIn(later []*release) (tests []string) {
 	for _, name := range p.sdkTestFiles() {
-		if p.release != last && p.isIdenticalIn(last, name) {
+		if slices.ContainsFunc(later, func(other *release) bool { return p.isIdenticalIn(other, name) }) {
 			for _, match := range goTestName.FindAllStringSubmatch(p.release.files[name], -1) {
 				tests = append(tests, match[1])
 			}

@@ -25,6 +25,7 @@ const (
 var (
 	buildOnly = flag.Bool("build", false, "only compile the Go programs")
 	pattern   = flag.String("programs", "", "a regular expression that selects programs by release and name, and runs all their tests")
+	from      = flag.String("from", "", `"last" selects only the last release, and "older" selects all others`)
 )
 
 func main() {
@@ -41,14 +42,21 @@ func run(args []string) error {
 	if err != nil {
 		return fmt.Errorf("-programs: %w", err)
 	}
+	if !slices.Contains([]string{"", "last", "older"}, *from) {
+		return fmt.Errorf("-from is %q, want last or older", *from)
+	}
 	programs, err := loadPrograms(args)
 	if err != nil {
 		return err
 	}
+	last := programs[len(programs)-1].release
 	if *pattern == "" {
 		programs = selectPrograms(programs)
 	} else {
 		programs = slices.DeleteFunc(programs, func(p *program) bool { return p.private || !selector.MatchString(p.String()) })
+	}
+	if *from != "" {
+		programs = slices.DeleteFunc(programs, func(p *program) bool { return (p.release == last) != (*from == "last") })
 	}
 	if len(programs) == 0 {
 		return fmt.Errorf("no public program matches %q", *pattern)

@@ -16,7 +16,7 @@ type program struct {
 	files []string
 	// private means that the program tests private names, so it never runs.
 	private bool
-	// skipped lists the Go tests that do not run, because the last release has the same ones.
+	// skipped lists the Go tests that do not run, because a later release has the same ones.
 	skipped []string
 	// build compiles a Go program once. It is nil for other languages.
 	build func() result
@@ -42,16 +42,21 @@ const (
 func (p *program) String() string { return p.release.version + " " + p.name }
 
 // selectPrograms returns the programs to run, and prints the reason for omitting each of the others.
-// The argument must end with the programs of the last release.
+// The argument must be ordered by release, oldest first.
 func selectPrograms(programs []*program) (selected []*program) {
-	last := programs[len(programs)-1].release
+	var releases []*release
+	for _, p := range programs {
+		releases = append(releases, p.release)
+	}
+	releases = slices.Compact(releases)
 	omitted := map[string][]string{}
 	for _, p := range programs {
-		if reason := p.reasonToOmit(last); reason != "" {
+		later := releases[slices.Index(releases, p.release)+1:]
+		if reason := p.reasonToOmit(later); reason != "" {
 			heading := p.release.version + ", " + reason
 			omitted[heading] = append(omitted[heading], p.name)
 		} else {
-			p.skipped = p.goTestsRepeatedIn(last)
+			p.skipped = p.goTestsRepeatedIn(later)
 			selected = append(selected, p)
 		}
 	}
@@ -61,17 +66,21 @@ func selectPrograms(programs []*program) (selected []*program) {
 	return selected
 }
 
-func (p *program) reasonToOmit(last *release) string {
-	switch {
-	case p.private:
+func (p *program) reasonToOmit(later []*release) string {
+	if p.private {
 		return "tests of private names"
-	case p.release == last || len(p.differences) > 0:
+	}
+	if len(p.differences) > 0 {
 		return ""
-	case p.isIdenticalIn(last, p.files...):
-		return "identical in " + last.version
-	case len(p.sdkTestFiles()) > 0 && p.isIdenticalIn(last, p.sdkTestFiles()...):
-		// Otherwise one edit of a shared helper would run all tests of an SDK again.
-		return "only test helpers differ from " + last.version
+	}
+	for _, other := range slices.Backward(later) {
+		switch {
+		case p.isIdenticalIn(other, p.files...):
+			return "identical in " + other.version
+		case len(p.sdkTestFiles()) > 0 && p.isIdenticalIn(other, p.sdkTestFiles()...):
+			// Otherwise one edit of a shared helper would run all tests of an SDK again.
+			return "only test helpers differ from " + other.version
+		}
 	}
 	return ""
 }

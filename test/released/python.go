@@ -33,8 +33,9 @@ func runPytest(p *program) []result {
 	r := p.release
 	report := filepath.Join(r.dir, p.name+".xml")
 	command := []string{r.root + "/sdk/python/.venv/bin/python"}
-	if strings.HasPrefix(p.name, "manual/agents/") { // Only this environment has the agent frameworks.
-		command = []string{"env", "PYTHONPATH=" + r.root + "/sdk/python/src", r.root + "/test/agents/.venv/bin/python"}
+	if strings.HasPrefix(p.name, "manual/agents/") || adapterTests.MatchString(p.name) { // Only this environment has the agent frameworks.
+		modules := r.root + "/sdk/python/src:" + r.dir + "/examples/support-chat"
+		command = []string{"env", "PYTHONPATH=" + modules, r.root + "/test/agents/.venv/bin/python"}
 	}
 	command = append(command, "-m", "pytest", "-q", "--tb=short", "-p", "no:cacheprovider", "-c", "sdk/python/pyproject.toml", "--junitxml", report, p.name)
 	return junitResults(report, r.execute(processCheck, r.dir, command...))

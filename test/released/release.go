@@ -25,8 +25,12 @@ var (
 		`sdk/python/(tests/|pyproject\.toml)|sdk/typescript/(test/|(package|tsconfig)\.json))`)
 	// unstaged matches the exceptions: build files that would select the released SDK, packaging tests,
 	// programs for Conductor's SDKs, and programs that need third-party frameworks.
-	unstaged = regexp.MustCompile(`/(go\.(mod|sum|work)|prepare|test_packaging\.py|test_layers\.py|package\.test\.ts)$|` +
+	unstaged = regexp.MustCompile(`/(go\.(mod|sum|work)|prepare|test_packaging\.py|test_layers\.py|test_versions\.py|(package|versions)\.test\.ts)$|` +
 		`^examples/(quickstart/conductor-|frameworks/|support-chat/)|^sdk/typescript/test/(ai|consumers)/`)
+	// adapterTests matches a sample of the agent adapters' tests, and their helpers. It overrides both expressions above.
+	// The sample runs each adapter in forward-only functions. The full set would add four minutes for each release.
+	adapterTests = regexp.MustCompile(`^test/agents/(test_(forward_only|langchain|repeated_tools)|conftest|harness|shop|three_agents|dying_mcp_server)\.py$|` +
+		`^examples/support-chat/scripted_model\.py$|^sdk/typescript/test/ai/((forward-only|tool-errors)\.test|fixtures|model-server)\.ts$`)
 
 	// links maps paths in a staged tree to the current SDKs and their installed dependencies.
 	links = map[string]string{
@@ -65,7 +69,7 @@ func stageRelease(version, source string) (*release, error) {
 		return nil, err
 	}
 	for _, name := range names {
-		if staged.MatchString(name) && !unstaged.MatchString(name) {
+		if staged.MatchString(name) && !unstaged.MatchString(name) || adapterTests.MatchString(name) {
 			err = errors.Join(err, r.stageFile(filepath.Join(source, name), name))
 		}
 	}
@@ -125,9 +129,11 @@ func (r *release) anyContains(names []string, re *regexp.Regexp) bool {
 }
 
 // withHelpers returns a test file and the other files below its directory, except for tests and private helpers.
+// Only the tests of agent adapters get the adapters' helpers, which import the frameworks.
 func (r *release) withHelpers(test string, isTest *regexp.Regexp, isPrivate func(source string) bool) []string {
 	return slices.DeleteFunc(r.below(path.Dir(test)), func(name string) bool {
-		return name != test && (isTest.MatchString(name) || isPrivate(r.files[name]))
+		unrelated := adapterTests.MatchString(name) && !adapterTests.MatchString(test)
+		return name != test && (unrelated || isTest.MatchString(name) || isPrivate(r.files[name]))
 	})
 }
 

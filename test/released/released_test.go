@@ -89,6 +89,13 @@ func TestOlderProgramsRunOnlyIfTheyDifferOrHaveAnExpectedFailure(t *testing.T) {
 	check("edited SDK test", p, last)
 }
 
+func TestProgramOfSeveralOlderReleasesRunsOnce(t *testing.T) {
+	programs := []*program{newProgram("0.3.0", "first"), newProgram("0.4.0", "second"), newProgram("0.5.0", "second"), newProgram("0.6.0", "third")}
+	if got, want := selectPrograms(programs), []*program{programs[0], programs[2], programs[3]}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
 func TestOlderGoPackageSkipsTheTestsOfIdenticalFiles(t *testing.T) {
 	const same = "func TestA(t *testing.T) {}\nfunc TestAB(t *testing.T) {}\nfunc TestMain(m *testing.M) {}"
 	newPackage := func(version, edited string) *program {

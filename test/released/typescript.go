@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"os"
 	"path"
@@ -42,7 +43,12 @@ func runTypeScript(p *program) []result {
 	for project != "." && r.files[project+"/tsconfig.json"] == "" {
 		project = path.Dir(project)
 	}
-	source := filepath.Join(r.dir, path.Dir(p.name))
+	source, script, node := filepath.Join(r.dir, path.Dir(p.name)), base+".js", "node"
+	if adapterTests.MatchString(p.name) {
+		// These tests import helpers from their parent directory, and the AI SDK needs Node 22.
+		source, script, node = filepath.Dir(source), "ai/"+script, cmp.Or(os.Getenv("NODE22"), node)
+		base = "ai-" + base
+	}
 	out := filepath.Join(source, "build-"+base)
 	if strings.HasPrefix(p.name, "sdk/") {
 		out = source + "-" + base // These tests import ../dist, so the output must have the same parent directory.
@@ -69,7 +75,7 @@ func runTypeScript(p *program) []result {
 		return results
 	}
 	report := filepath.Join(out, "report.xml")
-	return append(results, junitResults(report, r.execute(processCheck, r.dir, "node", "--test", "--test-timeout=300000",
+	return append(results, junitResults(report, r.execute(processCheck, r.dir, node, "--test", "--test-timeout=300000",
 		"--test-reporter=junit", "--test-reporter-destination="+report, "--test-reporter=spec", "--test-reporter-destination=stdout",
-		filepath.Join(out, base+".js")))...)
+		filepath.Join(out, script)))...)
 }
