@@ -116,7 +116,7 @@ def test_a_total_timeout_limits_the_wait_for_a_hung_worker(client: pawl.Client) 
     client.apply({"name": "render", "retryCount": 0, "pollTimeoutSeconds": 6, "totalTimeoutSeconds": 8})
     with pawl.Worker(render, client=client):
         for run in [client.start(render) for _ in range(2)]:
-            with pytest.raises(pawl.ExecutionFailed, match="[tT]imeout"):
+            with pytest.raises(pawl.ExecutionFailed, match=r"[tT]imeout"):
                 run.result(30)
         released.set()
 
