@@ -2,8 +2,10 @@ package e2e
 
 import (
 	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"flag"
 	"fmt"
 	"log/slog"
@@ -51,14 +53,15 @@ func TestRealProxies(t *testing.T) {
 	for _, x := range []struct {
 		name, scheme, config string
 		command              []string
+		http2                bool // on both sides of the proxy
 	}{
-		{"nginx", "http", fmt.Sprintf(nginxConfig, "", "proxy_pass http"), nginx},
-		{"nginx with TLS", "https", fmt.Sprintf(nginxConfig, "ssl", "proxy_pass http"), nginx},
-		{"nginx with HTTP2", "https", fmt.Sprintf(nginxConfig, "ssl http2", "proxy_pass http"), nginx},
-		{"nginx with grpc_pass", "https", fmt.Sprintf(nginxConfig, "ssl http2", "grpc_pass grpc"), nginx},
-		{"Traefik", "http", fmt.Sprintf(traefikConfig, "", "http"), traefik},
-		{"Traefik with TLS", "https", fmt.Sprintf(traefikConfig, ", tls: {}", "http"), traefik},
-		{"Traefik with h2c", "http", fmt.Sprintf(traefikConfig, "", "h2c"), traefik},
+		{"nginx", "http", fmt.Sprintf(nginxConfig, "", "proxy_pass http"), nginx, false},
+		{"nginx with TLS", "https", fmt.Sprintf(nginxConfig, "ssl", "proxy_pass http"), nginx, false},
+		{"nginx with HTTP2", "https", fmt.Sprintf(nginxConfig, "ssl http2", "proxy_pass http"), nginx, false},
+		{"nginx with grpc_pass", "https", fmt.Sprintf(nginxConfig, "ssl http2", "grpc_pass grpc"), nginx, true},
+		{"Traefik", "http", fmt.Sprintf(traefikConfig, "", "http"), traefik, false},
+		{"Traefik with TLS", "https", fmt.Sprintf(traefikConfig, ", tls: {}", "http"), traefik, false},
+		{"Traefik with h2c", "http", fmt.Sprintf(traefikConfig, "", "h2c"), traefik, true},
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			if x.command[0] == "" {
@@ -70,6 +73,11 @@ func TestRealProxies(t *testing.T) {
 			address := x.scheme + "://" + startProxy(t, dir, cluster.Address(0), x.config, x.command)
 			awaitProxy(t, client, address)
 			checkClient(t, address, roots)
+			workerAddress := address
+			if !x.http2 { // A function's worker needs HTTP/2, so only its client can use this proxy.
+				workerAddress = "http://" + cluster.Address(0)
+			}
+			checkFunctions(t, dialOnly(t, address, roots), dialOnly(t, workerAddress, roots))
 			checkConsole(t, client, address)
 			checkCLI(t, address, dir)
 			if x.name == "nginx" {
@@ -138,6 +146,68 @@ func awaitProxy(t *testing.T, client *http.Client, address string) {
 		}
 		return nil
 	})
+}
+
+// dialOnly returns a client that connects to no other address.
+func dialOnly(t *testing.T, address string, roots *x509.CertPool) *pawl.Client {
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Timeout)
+	defer cancel()
+	c, err := pawl.Dial(ctx, pawl.WithAddresses(address), pawl.WithTLS(&tls.Config{RootCAs: roots}), pawl.WithDiscovery(false),
+		pawl.WithLogger(slog.New(slog.DiscardHandler)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	return c
+}
+
+// checkFunctions runs a step that fails once and has no retries. A classic function fails. A forward-only function
+// parks the call, and completes after an operator runs the call again.
+func checkFunctions(t *testing.T, c, workerClient *pawl.Client) {
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Timeout)
+	defer cancel()
+	step := pawl.NewStep("proxied_step", func(ctx context.Context, n int) (int, error) {
+		if attempt, _ := pawl.AttemptOf(ctx); attempt.Number == 1 {
+			return 0, errors.New("the provider is down")
+		}
+		return n, nil
+	}, pawl.Retries(0))
+	body := func(c *pawl.Context, n int) (int, error) { return step.Call(c, n) }
+	classic, durable := pawl.NewFunction("proxied_classic", body), pawl.NewDurable("proxied_durable", body)
+	w, stopped := pawl.NewWorker(workerClient), make(chan error, 1)
+	w.Add(step, classic, durable)
+	go func() { stopped <- w.Run(ctx) }()
+	defer func() {
+		cancel()
+		if err := <-stopped; err != nil {
+			t.Errorf("function worker: %v", err)
+		}
+	}()
+
+	failed, err := classic.Start(ctx, c, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := failed.Wait(ctx); !strings.Contains(fmt.Sprint(err), "the provider is down") {
+		t.Errorf("classic function: got %v, want the step's error", err)
+	}
+	e, err := durable.Start(ctx, c, 2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	testwait.NoError(t, "a forward-only execution with a parked call", func() error {
+		info, err := e.Info(ctx)
+		if err == nil && (!info.ForwardOnly || info.ParkedCalls != 1) {
+			err = fmt.Errorf("got %v", info)
+		}
+		return err
+	})
+	if err := e.Resolve(ctx, "proxied_step", pawl.ResolveAgain()); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := e.Wait(ctx); err != nil || got != 2 {
+		t.Errorf("forward-only function: got %v, %v, want 2", got, err)
+	}
 }
 
 // checkConsole sends the request of a browser without Sec-Fetch-Site, as on a plain HTTP site.
