@@ -162,10 +162,20 @@ func release(t *testing.T, a *application) {
 	a.run(t, "build promote "+a.build)
 }
 
+// start starts a function. An order with the prefix "durable_" selects the function's forward-only version.
 func (a *application) start(t *testing.T, function, order string) *pawl.Execution[any] {
 	t.Helper()
+	forwardOnly := strings.HasPrefix(order, "durable_")
+	if forwardOnly {
+		function = "durable_" + function
+	}
 	e, err := pawl.Definition[any, any]{Name: a.name + "_" + function}.Start(t.Context(), a.client, map[string]string{"order": order})
 	check(t, err)
+	info, err := e.Info(t.Context())
+	check(t, err)
+	if info.ForwardOnly != forwardOnly {
+		t.Fatalf("order %s has forward_only=%t, want %t", order, info.ForwardOnly, forwardOnly)
+	}
 	return e
 }
 

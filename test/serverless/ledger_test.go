@@ -30,17 +30,18 @@ func (l *ledger) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	l.mu.Lock()
 	l.requests[order] = append(l.requests[order], effect{name, string(key)})
 	l.mu.Unlock()
+	entry := strings.TrimPrefix(r.URL.Path[1:], "durable_")
 	switch first := l.count(order, name) == 1; {
-	case r.URL.Path == "/waiting/ship" && first:
+	case entry == "waiting/ship" && first:
 		w.WriteHeader(http.StatusServiceUnavailable)
-	case r.URL.Path == "/killed/charge" && first:
+	case entry == "killed/charge" && first:
 		<-r.Context().Done()
-	case r.URL.Path == "/failover/charge":
+	case entry == "failover/charge":
 		select {
 		case <-l.released:
 		case <-r.Context().Done():
 		}
-	case r.URL.Path == "/patient/work":
+	case entry == "patient/work":
 		select {
 		case <-l.released:
 			_, _ = io.WriteString(w, "done")

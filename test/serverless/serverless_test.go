@@ -13,6 +13,9 @@ import (
 	"github.com/pawlhq/pawl/test/serverless/simulator"
 )
 
+// invocationTimeout is part of the error of a step that outlasts its invocation.
+const invocationTimeout = "did not finish within its serverless invocation"
+
 func TestEveryEventWakesAnIdleBuild(t *testing.T) {
 	c := startCluster(t, 3, "whsec_c2VydmVybGVzcyB0ZXN0IHNlY3JldA==")
 	c.put(t, "definition apply", `{"name":"timer","tasks":[{"name":"wait","taskReferenceName":"wait","type":"WAIT","inputParameters":{"duration":"1s"}}]}`)
@@ -25,6 +28,8 @@ func TestEveryEventWakesAnIdleBuild(t *testing.T) {
 		a.put(t, "schedule put", `{"name":%q,"cronExpression":"* * * * * *","overlapPolicy":"SKIP","startWorkflowRequest":{"name":"%[1]s_order","input":{"order":"failover"}}}`, a.name)
 		a.ledger.await(t, "failover", "charge", 1)
 		a.run(t, "schedule delete "+a.name)
+		a.start(t, "order", "durable_failover")
+		a.ledger.await(t, "durable_failover", "charge", 1)
 	})
 	leader, err := c.Leader(t.Context())
 	check(t, err)
@@ -34,9 +39,10 @@ func TestEveryEventWakesAnIdleBuild(t *testing.T) {
 	c.phase(t, "killed leader", func(t *testing.T, a *application) {
 		close(a.ledger.released)
 		a.ledger.await(t, "failover", "ship", 1)
+		a.ledger.await(t, "durable_failover", "ship", 1)
 		testwait.Until(t, "the end of all invocations", func() bool { return a.platform.Stats().Active == 0 })
 		check(t, outcome(t, a.start(t, "order", "later")))
-		for _, order := range []string{"paused", "waiting", "failover", "later"} {
+		for _, order := range []string{"paused", "waiting", "durable_waiting", "failover", "durable_failover", "later"} {
 			a.ledger.expect(t, order, "charge ship")
 		}
 		if s := a.platform.Stats(); s.Freezes == 0 || s.Dropped != 1 || s.Repeated != 1 {
@@ -80,12 +86,14 @@ func wakeOnlyForRunnableTasks(t *testing.T, a *application) {
 
 func wakeAfterEachWait(t *testing.T, a *application) {
 	a.platform.Inject(simulator.Repeat, simulator.Drop)
-	order := a.start(t, "order", "waiting")
-	a.ledger.await(t, "waiting", "ship", 2)
-	a.awaitIdle(t)
-	a.platform.KillAll()
-	check(t, order.Signal(t.Context(), "delivered", struct{}{}))
-	check(t, outcome(t, order))
+	for _, name := range []string{"waiting", "durable_waiting"} { // Concurrent orders could use each other's wakes.
+		order := a.start(t, "order", name)
+		a.ledger.await(t, name, "ship", 2)
+		a.awaitIdle(t)
+		a.platform.KillAll()
+		check(t, order.Signal(t.Context(), "delivered", struct{}{}))
+		check(t, outcome(t, order))
+	}
 }
 
 func TestStepsThatOutlastTheirInvocation(t *testing.T) {
@@ -95,18 +103,23 @@ func TestStepsThatOutlastTheirInvocation(t *testing.T) {
 	c.phase(t, "killed by the platform", func(t *testing.T, a *application) {
 		a.awaitIdle(t)
 		a.platform.KillAfter(3 * time.Second)
-		order := a.start(t, "order", "killed")
+		order, durable := a.start(t, "order", "killed"), a.start(t, "order", "durable_killed")
 		a.ledger.await(t, "killed", "charge", 1)
+		a.ledger.await(t, "durable_killed", "charge", 1)
 		a.platform.KillAfter(timeout)
+		check(t, outcome(t, durable))
 		check(t, outcome(t, order))
 		if a.platform.Stats().Kills == 0 {
 			t.Error("the platform killed no invocation")
 		}
 		a.ledger.expect(t, "killed", "charge ship")
+		a.ledger.expect(t, "durable_killed", "charge ship")
 		// These checks come last, because a frozen step would resume in a later invocation.
 		a.ledger.expect(t, "cooperative", "start work undo")
 		a.ledger.expect(t, "stuck", "start work undo")
 		a.ledger.expect(t, "checkpoint", "start work start")
+		a.ledger.expect(t, "durable_cooperative", "start work undo")
+		a.ledger.expect(t, "durable_checkpoint", "start work start")
 	})
 }
 
@@ -122,6 +135,7 @@ func outlastInvocation(t *testing.T, a *application) {
 		testwait.Until(t, "the end of all other invocations", func() bool { return a.platform.Stats().Active == 1 })
 	}
 	cooperative, checkpoint, stuck := a.start(t, "export", "cooperative"), a.start(t, "export", "checkpoint"), a.start(t, "export", "stuck")
+	durableCooperative, durableCheckpoint := a.start(t, "export", "durable_cooperative"), a.start(t, "export", "durable_checkpoint")
 	if patient != nil {
 		testwait.Until(t, "the process refuses new invocations", func() bool {
 			a.ledger.await(t, "patient", "work", a.ledger.count("patient", "work")+3) // limits the rate of probes
@@ -133,13 +147,31 @@ func outlastInvocation(t *testing.T, a *application) {
 		a.ledger.expect(t, "patient", "start work")
 	}
 	check(t, outcome(t, checkpoint))
-	for want, e := range map[string]*pawl.Execution[any]{"did not finish within its serverless invocation": cooperative, "was lost": stuck} {
+	check(t, outcome(t, durableCheckpoint))
+	for want, e := range map[string]*pawl.Execution[any]{invocationTimeout: cooperative, "was lost": stuck} {
 		if err := outcome(t, e); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}
 	if s := a.platform.Stats(); s.Exits != 1 || s.Kills != 0 {
 		t.Errorf("got %+v, want one exit and no kill", s)
+	}
+	resolveParkedExport(t, a, durableCooperative)
+}
+
+// resolveParkedExport checks a forward-only export whose step has outlasted its invocation. The parked call causes
+// neither a compensation nor demand, and an operator's decision wakes the build.
+func resolveParkedExport(t *testing.T, a *application, export *pawl.Execution[any]) {
+	testwait.Until(t, "the parked call", func() bool {
+		info, err := export.Info(t.Context())
+		check(t, err)
+		return info.ParkedCalls == 1
+	})
+	a.awaitIdle(t)
+	a.ledger.expect(t, "durable_cooperative", "start work")
+	check(t, export.Resolve(t.Context(), a.name+"_work", pawl.ResolveError("")))
+	if err := outcome(t, export); !strings.Contains(fmt.Sprint(err), invocationTimeout) {
+		t.Errorf("got %v, want %q", err, invocationTimeout)
 	}
 }
 

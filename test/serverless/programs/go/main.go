@@ -1,5 +1,6 @@
 // Command go is the test application for net/http. Each step reports its effect to the ledger, and the name of an
-// order selects its behaviour. The path /long has a long timeout and one slot.
+// order selects its behaviour. Each function has a forward-only version, whose orders have the prefix "durable_".
+// The path /long has a long timeout and one slot.
 package main
 
 import (
@@ -29,7 +30,9 @@ var (
 
 func main() {
 	pawl.NewFunction(app+"_order", placeOrder)
-	pawl.NewFunction(app+"_export", func(c *pawl.Context, in input) (string, error) { return work.Call(c, in.Order) })
+	pawl.NewFunction(app+"_export", export)
+	pawl.NewDurable(app+"_durable_order", placeOrder)
+	pawl.NewDurable(app+"_durable_export", export)
 	mount("/", 8*time.Second, pawl.WithLeaseTime(5*time.Second))
 	mount("/long", 2*time.Minute, pawl.WithConcurrency(1))
 	log.Fatal(http.ListenAndServe("127.0.0.1:"+os.Getenv("PORT"), nil))
@@ -45,7 +48,7 @@ func mount(pattern string, duration time.Duration, option pawl.WorkerOption) {
 
 func placeOrder(c *pawl.Context, in input) (any, error) {
 	charge.Must(c, in.Order)
-	if in.Order != "waiting" {
+	if !strings.HasSuffix(in.Order, "waiting") {
 		return ship.Call(c, in.Order)
 	}
 	if err := pawl.Sleep(c, 3*time.Second); err != nil {
@@ -55,6 +58,8 @@ func placeOrder(c *pawl.Context, in input) (any, error) {
 	return pawl.WaitFor[any](c, "delivered")
 }
 
+func export(c *pawl.Context, in input) (string, error) { return work.Call(c, in.Order) }
+
 // workUntilDone ignores its cancellation, except for the orders "checkpoint" and "cooperative".
 func workUntilDone(ctx context.Context, order string) (string, error) {
 	status, err := record(ctx, order, "start")
@@ -62,7 +67,7 @@ func workUntilDone(ctx context.Context, order string) (string, error) {
 	for !resumed && err == nil && status != "done" {
 		status, err = record(ctx, order, "work")
 		time.Sleep(200 * time.Millisecond)
-		switch order {
+		switch strings.TrimPrefix(order, "durable_") {
 		case "checkpoint":
 			err = errors.Join(err, pawl.Checkpoint(ctx, true))
 		case "cooperative":

@@ -37,26 +37,28 @@ def work(order: str) -> None:
         return
     while record(order, "work") != "done":
         time.sleep(0.2)
-        if order == "checkpoint":
+        if order.endswith("checkpoint"):
             pawl.checkpoint(True)
-        if order == "cooperative" and pawl.attempt().stopping:
+        if order.endswith("cooperative") and pawl.attempt().stopping:
             raise InterruptedError
 
 
-@pawl.function(name=f"{APP}_order")
 def place_order(order: str) -> None:
     charge(order)
-    if order == "waiting":
+    if order.endswith("waiting"):
         pawl.sleep(3)
     ship(order)
-    if order == "waiting":
+    if order.endswith("waiting"):
         pawl.wait_for("delivered", dict)
 
 
-@pawl.function(name=f"{APP}_export")
 def export(order: str) -> None:
     work(order)
 
+
+for name, body in {"order": place_order, "export": export}.items():
+    pawl.function(name=f"{APP}_{name}")(body)
+    pawl.durable(name=f"{APP}_durable_{name}")(body)
 
 handler = pawl.lambda_handler(lease_time=5)
 routes = {

@@ -24,19 +24,22 @@ const work = pawl.step(`${app}_work`, { retries: 0, compensation: undo }, async 
   if (pawl.lastCheckpoint()) return
   while ((await record(order, 'work')) !== 'done') {
     await setTimeout(200)
-    if (order === 'checkpoint') pawl.checkpoint(true)
-    if (order === 'cooperative') pawl.attempt().signal.throwIfAborted()
+    if (order.endsWith('checkpoint')) pawl.checkpoint(true)
+    if (order.endsWith('cooperative')) pawl.attempt().signal.throwIfAborted()
   }
 })
 
-pawl.fn(`${app}_order`, async ({ order }) => {
+async function placeOrder({ order }) {
   await charge(order)
-  if (order === 'waiting') await pawl.sleep('3s')
+  if (order.endsWith('waiting')) await pawl.sleep('3s')
   await ship(order)
-  if (order === 'waiting') await pawl.waitFor('delivered')
-})
+  if (order.endsWith('waiting')) await pawl.waitFor('delivered')
+}
 
-pawl.fn(`${app}_export`, async ({ order }) => await work(order))
+for (const [name, body] of Object.entries({ order: placeOrder, export: async ({ order }) => await work(order) })) {
+  pawl.fn(`${app}_${name}`, body)
+  pawl.durableFn(`${app}_durable_${name}`, body)
+}
 
 const short = pawl.nodeHandler({ maxDuration: '8s', leaseTime: '5s' })
 const long = pawl.handler({ maxDuration: '2m', concurrency: 1 })
