@@ -20,9 +20,10 @@ import (
 )
 
 const (
-	// heldEntry blocks its step in the ledger until the test releases heldPhase.
-	heldPhase = "held"
-	heldEntry = heldPhase + "/debit"
+	// heldEntry and heldDurableEntry block their steps in the ledger until the test releases heldPhase.
+	heldPhase        = "held"
+	heldEntry        = heldPhase + "/debit"
+	heldDurableEntry = heldPhase + "/durable/debit"
 )
 
 // The upload takes at least 20 s, which is twice the duration of a lease.
@@ -39,26 +40,30 @@ func TestLargeResultsOverANarrowLinkRunOnce(t *testing.T) {
 		network.Set("node", "worker", nemesis.Fault{Rate: bytesPerSecond})
 		s.startWorker("busy", link, f.CAFile())
 
-		payment := s.start("payment", paymentInput{heldEntry})
-		s.ledger.await(t, heldEntry)
-		batch := s.start("batch", batchInput{pages})
-		testwait.Until(t, "the end of the batch", func() bool {
-			s.expectNoRetry(payment)
-			res, err := s.client.Executions().Get(t.Context(), &apiv1.GetExecutionRequest{ExecutionId: batch.ID})
-			check(t, err)
-			return res.Execution.Ended != nil
-		})
-		if got := s.wait(batch); got != float64(pages*pageSize) {
-			t.Errorf("the batch received %v bytes, want %d", got, pages*pageSize)
+		payment, durablePayment := s.startHeldPayments()
+		batches := []*pawl.Execution[any]{s.start("batch", batchInput{0, pages / 2}), s.start("durable_batch", batchInput{pages / 2, pages / 2})}
+		for _, batch := range batches {
+			testwait.Until(t, "the end of the batch", func() bool {
+				s.expectNoRetry(payment)
+				s.expectNoRetry(durablePayment)
+				res, err := s.client.Executions().Get(t.Context(), &apiv1.GetExecutionRequest{ExecutionId: batch.ID})
+				check(t, err)
+				return res.Execution.Ended != nil
+			})
+			if got := s.wait(batch); got != float64(pages/2*pageSize) {
+				t.Errorf("the batch received %v bytes, want %d", got, pages/2*pageSize)
+			}
+			s.expectNoRetry(batch)
 		}
 		close(s.ledger.injected[heldPhase])
 		s.wait(payment)
+		s.wait(durablePayment)
 
 		s.expectOneRun(heldEntry, "busy")
+		s.expectOneRun(heldDurableEntry, "busy")
 		for page := range pages {
 			s.expectOneRun(fmt.Sprint("pages/", page), "busy")
 		}
-		s.expectNoRetry(batch)
 		if network.Struck("worker") == 0 {
 			t.Error("the worker bypassed the narrow link")
 		}
@@ -72,15 +77,20 @@ func TestFrozenWorkerBehindNginxGetsNoWorkUntilItResumes(t *testing.T) {
 		proxy := nginxtest.Start(t, *nginxBinary, f)
 		s := startScenario(t, f, language)
 		frozen := s.startWorker("frozen", proxy.Address, proxy.CAFile)
-		interrupted := s.start("payment", paymentInput{heldEntry})
-		s.ledger.await(t, heldEntry)
+		interrupted, parked := s.startHeldPayments()
 		check(t, frozen.Signal(platform.Freeze))
 		testwait.Until(t, "the loss of the worker", func() bool { return slices.ContainsFunc(s.firstTasks(interrupted), retriedOrTimedOut) })
+		testwait.Until(t, "the parked call of the forward-only payment", func() bool {
+			info, err := parked.Info(t.Context())
+			check(t, err)
+			return info.ParkedCalls == 1
+		})
 
 		// Until the second worker connects, only the frozen worker could receive these executions.
 		var payments []*pawl.Execution[any]
 		for i := range 8 {
-			payments = append(payments, s.start("payment", paymentInput{fmt.Sprint("queued/", i)}))
+			function := []string{"payment", "durable_payment"}[i%2]
+			payments = append(payments, s.start(function, paymentInput{fmt.Sprint("queued/", i)}))
 		}
 		healthy := s.startWorker("healthy", proxy.Address, proxy.CAFile)
 		for i, payment := range payments {
@@ -96,6 +106,7 @@ func TestFrozenWorkerBehindNginxGetsNoWorkUntilItResumes(t *testing.T) {
 		s.wait(resumed)
 		s.expectOneRun("resumed", "frozen")
 		s.expectOneRun(heldEntry, "frozen")
+		s.expectOneRun(heldDurableEntry, "frozen")
 	})
 }
 
@@ -148,7 +159,17 @@ func (s *scenario) start(function string, input any) *pawl.Execution[any] {
 	})
 	e, err := pawl.Definition[any, any]{Name: function}.Start(s.t.Context(), s.client, input)
 	check(s.t, err)
+	expectRules(s.t, function, e)
 	return e
+}
+
+// startHeldPayments starts a payment under each rule set, and waits until both steps are running.
+func (s *scenario) startHeldPayments() (classic, forwardOnly *pawl.Execution[any]) {
+	s.t.Helper()
+	classic, forwardOnly = s.start("payment", paymentInput{heldEntry}), s.start("durable_payment", paymentInput{heldDurableEntry})
+	s.ledger.await(s.t, heldEntry)
+	s.ledger.await(s.t, heldDurableEntry)
+	return classic, forwardOnly
 }
 
 // wait returns the result of a function, which must complete.
@@ -161,7 +182,7 @@ func (s *scenario) wait(e *pawl.Execution[any]) any {
 	return output.Result
 }
 
-// firstTasks returns the first attempts of the function and of its first step. All tasks of a batch would have 128 MB.
+// firstTasks returns the first attempts of the function and of its first step. All tasks of a batch would have 64 MB.
 func (s *scenario) firstTasks(e *pawl.Execution[any]) []*apiv1.Task {
 	s.t.Helper()
 	res, err := s.client.Executions().Get(s.t.Context(), &apiv1.GetExecutionRequest{ExecutionId: e.ID, Tasks: true, TaskLimit: 2})

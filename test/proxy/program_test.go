@@ -17,12 +17,14 @@ import (
 //  4. In the phase "requests", makes 1,100 calls, four at a time. nginx sends GOAWAY after 1,000.
 //  5. Records "ready", which blocks until the test has injected the fault.
 //  6. Starts four more transfers, and records all results and the number of polled tasks.
+//
+// Transfers with an even number are classic, and the others are forward-only.
 const transfers = 8
 
 type goProgram struct {
-	client   *pawl.Client
-	ledger   *ledger
-	transfer *pawl.Function[string, string]
+	client    *pawl.Client
+	ledger    *ledger
+	functions [2]*pawl.Function[string, string] // classic and forward-only
 }
 
 func runGoProgram(ctx context.Context, l *ledger, client *pawl.Client) {
@@ -31,13 +33,14 @@ func runGoProgram(ctx context.Context, l *ledger, client *pawl.Client) {
 		l.record(ctx, entry, attempt.IdempotencyKey)
 		return true, nil
 	})
-	p := goProgram{client, l, pawl.NewFunction("transfer_go", func(c *pawl.Context, order string) (string, error) {
+	transfer := func(c *pawl.Context, order string) (string, error) {
 		book.Must(c, order+"/debit")
 		book.Must(c, order+"/credit")
 		return order, nil
-	})}
+	}
+	p := goProgram{client, l, [2]*pawl.Function[string, string]{pawl.NewFunction("transfer_go", transfer), pawl.NewDurable("durable_transfer_go", transfer)}}
 	worker := pawl.NewWorker(client, pawl.WithConcurrency(16))
-	worker.Add(book, p.transfer)
+	worker.Add(book, p.functions[0], p.functions[1])
 	var running sync.WaitGroup
 	running.Go(func() { l.fail("Go worker", worker.Run(ctx)) })
 	for _, phase := range phases {
@@ -54,22 +57,23 @@ func (p goProgram) runPhase(ctx context.Context, phase string) {
 		calls.Go(func() { polled = p.poll(ctx, phase+"_go") })
 	}
 	for i := range transfers / 2 {
-		calls.Go(func() { p.runTransfer(ctx, fmt.Sprint(prefix, "/", i)) })
+		calls.Go(func() { p.runTransfer(ctx, prefix, i) })
 	}
 	if phase == "requests" {
 		p.flood(ctx)
 	}
 	p.ledger.record(ctx, prefix+"/ready", "")
 	for i := transfers / 2; i < transfers; i++ {
-		calls.Go(func() { p.runTransfer(ctx, fmt.Sprint(prefix, "/", i)) })
+		calls.Go(func() { p.runTransfer(ctx, prefix, i) })
 	}
 	calls.Wait()
 	p.ledger.record(ctx, prefix+"/polled", fmt.Sprint(polled))
 }
 
-func (p goProgram) runTransfer(ctx context.Context, order string) {
+func (p goProgram) runTransfer(ctx context.Context, prefix string, number int) {
+	order := fmt.Sprint(prefix, "/", number)
 	var result string
-	execution, err := p.transfer.Start(ctx, p.client, order)
+	execution, err := p.functions[number%2].Start(ctx, p.client, order)
 	if err == nil {
 		result, err = execution.Wait(ctx)
 	}

@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -83,6 +84,31 @@ func TestSDKsAndEventSourceBehindNginx(t *testing.T) {
 		for _, phase := range phases {
 			d.ledger.verify(t, phase, language)
 		}
+		d.expectTransfers(t, "transfer_"+language)
+		d.expectTransfers(t, "durable_transfer_"+language)
+	}
+}
+
+// expectTransfers checks that a function has run half of its program's transfers, under the expected rules.
+func (d *deployment) expectTransfers(t *testing.T, function string) {
+	count := 0
+	for e, err := range d.admin.Search(t.Context(), pawl.Search{Query: fmt.Sprintf("workflowType = %q", function)}) {
+		check(t, err)
+		expectRules(t, function, pawl.Definition[any, any]{}.Execution(d.admin, e.Id))
+		count++
+	}
+	if want := len(phases) * transfers / 2; count != want {
+		t.Errorf("%s has %d executions, want %d", function, count, want)
+	}
+}
+
+// expectRules checks that an execution is forward-only if and only if its function has the prefix "durable_".
+func expectRules(t *testing.T, function string, e *pawl.Execution[any]) {
+	t.Helper()
+	info, err := e.Info(t.Context())
+	check(t, err)
+	if want := strings.HasPrefix(function, "durable_"); info.ForwardOnly != want {
+		t.Errorf("execution %s of %s has forward_only=%t, want %t", e.ID, function, info.ForwardOnly, want)
 	}
 }
 

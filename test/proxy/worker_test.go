@@ -21,10 +21,11 @@ import (
 //     pageSize bytes of random Base64.
 //   - payment runs one step without retries.
 //
-// Each step records the variable WORKER in the ledger.
+// Each function has a forward-only version with the prefix "durable_". Each step records the variable WORKER in the ledger.
 const pageSize = 2_000_000
 
 type batchInput struct {
+	First int `json:"first"` // the number of the first page
 	Pages int `json:"pages"`
 }
 
@@ -56,18 +57,22 @@ func serveGoWorker() error {
 		return base64.StdEncoding.EncodeToString(data), postEntry(fmt.Sprint("pages/", page))
 	})
 	pay := pawl.NewStep("pay", func(_ context.Context, entry string) (any, error) { return nil, postEntry(entry) }, pawl.Retries(0))
-	pawl.NewFunction("batch", func(c *pawl.Context, in batchInput) (size int, err error) {
+	batch := func(c *pawl.Context, in batchInput) (size int, err error) {
 		pages := make([]int, in.Pages)
 		for i := range pages {
-			pages[i] = i
+			pages[i] = in.First + i
 		}
 		results, err := pawl.Each(c, pages, 0, func(c *pawl.Context, page int) (string, error) { return render.Call(c, page) })
 		for _, result := range results {
 			size += len(result)
 		}
 		return size, err
-	})
-	pawl.NewFunction("payment", func(c *pawl.Context, in paymentInput) (any, error) { return pay.Call(c, in.Entry) })
+	}
+	payment := func(c *pawl.Context, in paymentInput) (any, error) { return pay.Call(c, in.Entry) }
+	pawl.NewFunction("batch", batch)
+	pawl.NewFunction("payment", payment)
+	pawl.NewDurable("durable_batch", batch)
+	pawl.NewDurable("durable_payment", payment)
 	return pawl.Serve(context.Background())
 }
 

@@ -21,11 +21,13 @@ def book(entry: str) -> None:
     record(entry, pawl.attempt().idempotency_key)
 
 
-@pawl.function(name="transfer_python")
 def transfer(order: str) -> str:
     book(f"{order}/debit")
     book(f"{order}/credit")
     return order
+
+
+FUNCTIONS = pawl.function(name="transfer_python")(transfer), pawl.durable(name="durable_transfer_python")(transfer)
 
 
 async def run_phase(client: pawl.AsyncClient, phase: str) -> None:
@@ -41,7 +43,7 @@ async def run_phase(client: pawl.AsyncClient, phase: str) -> None:
 
     async def run_transfer(number: int) -> None:
         order = f"{prefix}/{number}"
-        await asyncio.to_thread(record, f"{order}/result", await client.run(transfer, order))
+        await asyncio.to_thread(record, f"{order}/result", await client.run(FUNCTIONS[number % 2], order))
 
     await client.call(ClusterStatusRequest())
     held = asyncio.create_task(poll(f"{phase}_python")) if phase != "restart" else None
@@ -54,7 +56,7 @@ async def run_phase(client: pawl.AsyncClient, phase: str) -> None:
 
 
 async def main() -> None:
-    async with pawl.AsyncClient(timeout=120) as client, pawl.Worker(book, transfer, concurrency=16):
+    async with pawl.AsyncClient(timeout=120) as client, pawl.Worker(book, *FUNCTIONS, concurrency=16):
         for phase in ("requests", "reload", "restart"):
             await asyncio.to_thread(record, f"{phase}/python/begin")
             await run_phase(client, phase)

@@ -25,14 +25,16 @@ def pay(entry: str) -> None:
     record(entry)
 
 
-@pawl.function
-def batch(pages: int) -> int:
-    return sum(map(len, pawl.each(render, range(pages))))
+def batch(first: int, pages: int) -> int:
+    return sum(map(len, pawl.each(render, range(first, first + pages))))
 
 
-@pawl.function
 def payment(entry: str) -> None:
     pay(entry)
 
 
+pawl.function(batch)
+pawl.function(payment)
+pawl.durable(name="durable_batch")(batch)
+pawl.durable(name="durable_payment")(payment)
 pawl.serve()

@@ -6,11 +6,12 @@ async function record(entry, body = '') {
 }
 
 const book = pawl.step('book_typescript', (entry) => record(entry, pawl.attempt().idempotencyKey))
-const transfer = pawl.fn('transfer_typescript', async (order) => {
+async function transfer(order) {
   await book(`${order}/debit`)
   await book(`${order}/credit`)
   return order
-})
+}
+const functions = [pawl.fn('transfer_typescript', transfer), pawl.durableFn('durable_transfer_typescript', transfer)]
 
 const client = new pawl.Client()
 
@@ -25,7 +26,8 @@ async function flood() {
 
 async function runPhase(phase) {
   const prefix = `${phase}/typescript`
-  const runTransfer = async (n) => record(`${prefix}/${n}/result`, await transfer.run(`${prefix}/${n}`, { client }))
+  const runTransfer = async (n) =>
+    record(`${prefix}/${n}/result`, await functions[n % 2].run(`${prefix}/${n}`, { client }))
   await client.api.cluster.status()
   const held = phase === 'restart' ? 0 : poll(`${phase}_typescript`)
   const early = [0, 1, 2, 3].map(runTransfer)

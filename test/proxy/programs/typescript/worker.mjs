@@ -13,10 +13,15 @@ const render = pawl.step('render', async (page) => {
 })
 const pay = pawl.step('pay', { retries: 0 }, (entry) => record(entry))
 
-pawl.fn('batch', async ({ pages }) => {
-  const results = await pawl.each([...Array(pages).keys()], (page) => render(page))
+async function batch({ first, pages }) {
+  const results = await pawl.each([...Array(pages).keys()], (page) => render(first + page))
   return results.reduce((size, result) => size + result.length, 0)
-})
-pawl.fn('payment', ({ entry }) => pay(entry))
+}
+const payment = ({ entry }) => pay(entry)
+
+for (const [name, body] of Object.entries({ batch, payment })) {
+  pawl.fn(name, body)
+  pawl.durableFn(`durable_${name}`, body)
+}
 
 await pawl.serve()
