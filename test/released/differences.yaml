@@ -524,3 +524,10 @@
   change: The server records the late result of a dropped step. The test sees it only if it arrives before the function ends.
   failures:
     - {programs: *conformance, test: LateLoser, output: 'got: step a {"arg":1} DROPPED {"result":1}'}
+
+- kind: race
+  change: The test expects a stall between a crash and the next attempt. On a busy machine, that attempt finishes the execution first.
+  failures:
+    - programs: [0.6.0 sdk/typescript/test/ai/tool-errors.test.ts]
+      test: a tool whose attempts use tokens is parked after five retries, and a crash keeps its tokens
+      output: has ended without a stalled call
