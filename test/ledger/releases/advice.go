@@ -117,7 +117,16 @@ func (o *operator) repair(ctx context.Context, x *order) {
 	o.must(err)
 }
 
+// why returns the CLI's explanation of an order. If the order is queued after another, it explains the first order of
+// that queue instead, because only that explanation names the missing worker.
 func (o *operator) why(ctx context.Context, x *order) string {
+	o.awaitIdle(ctx)
+	if r := x.obstacle(); r.GetKind() == "behind" {
+		isFirst := func(other *order) bool { return other.isOpen() && other.reason("no_worker").GetQueue() == r.Queue }
+		if i := slices.IndexFunc(o.orders, isFirst); i >= 0 {
+			x = o.orders[i]
+		}
+	}
 	text, code := o.shell(ctx, "pawl execution why "+x.id)
 	if code != 0 {
 		o.failf("the exit code of why is %d, want 0", code)

@@ -13,6 +13,9 @@ import (
 // maxRetryRounds exceeds the six failures after which a step counts as stalled.
 const maxRetryRounds = 10
 
+// maxSkips limits the skips for one timer. More than one is needed only if the cluster's time lags behind its estimate.
+const maxSkips = 1000
+
 // order is an execution of the function checkout.
 type order struct {
 	plan
@@ -106,14 +109,13 @@ func (o *operator) fireTimers(ctx context.Context, kinds ...string) {
 		due[x] = x.timer(kinds...)
 	}
 	for _, x := range slices.SortedFunc(slices.Values(o.orders), func(a, b *order) int { return due[a].Compare(due[b]) }) {
-		o.await(ctx, func() string {
-			if x.stage == charging || due[x].IsZero() || !x.timer(kinds...).Equal(due[x]) {
-				return ""
+		for skips := 0; x.stage != charging && !due[x].IsZero() && x.timer(kinds...).Equal(due[x]); skips++ {
+			if skips == maxSkips {
+				o.failf("the timer of %s does not fire: %v", x.name, x.reasons)
 			}
 			o.skipTo(ctx, due[x])
 			o.awaitIdle(ctx)
-			return fmt.Sprintf("the timer of %s does not fire: %v", x.name, x.reasons)
-		})
+		}
 	}
 }
 
