@@ -223,24 +223,21 @@ $(SEAWEEDFS)/bin/weed:
 
 # Conformance and the ledger test start many Node processes, and each would parse the additional certificates.
 .PHONY: conformance conformance-packages
-conformance: program ## durable functions in every SDK, on real nodes; LANGUAGES=go needs only Go, MODES and CASES select less
+conformance: program ## durable functions in every SDK, on real nodes; LANGUAGES=go needs only Go, RULES, MODES and CASES select less
 	env -u NODE_EXTRA_CA_CERTS $(GO) test $(TEST_FLAGS) -count=1 -timeout 1h -run Conformance ./test/conformance -args -pawl '$(CURDIR)/bin/pawl' \
-	  -languages '$(LANGUAGES)' -modes '$(MODES)' -cases '$(CASES)'
+	  -languages '$(LANGUAGES)' -rules '$(RULES)' -modes '$(MODES)' -cases '$(CASES)'
 
 .PHONY: conformance-production
 conformance-production: nginx-packages program ## the same with TLS, restricted tokens and nginx
 	env -u NODE_EXTRA_CA_CERTS $(GO) test $(TEST_FLAGS) -count=1 -timeout 1h -run ProductionSetting ./test/conformance -args -pawl '$(CURDIR)/bin/pawl' \
-	  -nginx '$(NGINX)' -languages '$(LANGUAGES)' -modes '$(MODES)' -cases '$(CASES)'
+	  -nginx '$(NGINX)' -languages '$(LANGUAGES)' -rules '$(RULES)' -modes '$(MODES)' -cases '$(CASES)'
 
 conformance-packages: python-sdk-packages typescript-sdk-packages
 
-.PHONY: ledger ledger-forward ledger-releases ledger-builds ledger-serverless
+.PHONY: ledger ledger-releases ledger-builds ledger-serverless
 ledger: program ## random programs and faults in every SDK, checked against a bank's ledger; LANGUAGES, FAMILIES, SEEDS and CASES select less
 	env -u NODE_EXTRA_CA_CERTS $(GO) test $(TEST_FLAGS) -v -count=1 -timeout 1h -run '^TestLedger$$' ./test/ledger -args -pawl '$(CURDIR)/bin/pawl' \
 	  -languages '$(LANGUAGES)' -families '$(FAMILIES)' -seeds '$(SEEDS)' -cases '$(CASES)' $(LEDGER_FLAGS)
-
-ledger-forward: FAMILIES = forward
-ledger-forward: ledger ## only the ledger's scenarios with forward-only functions, faults and an operator
 
 ledger-releases: FAMILIES = releases
 ledger-releases: ledger ## the ledger's scenarios that deploy changed types and steps
@@ -254,8 +251,9 @@ ledger-serverless: serverless-packages typescript-sdk-build ## those scenarios u
 spill-test: ## a node with a heap limit of 512 MiB holds 50,000 executions of 27 KB through a kill and a restore; needs 10 GB of disk
 	SPILL_TEST=1 $(GO) test $(TEST_FLAGS) -count=1 -v -timeout 20m -run MoreOpenDataThanItsHeapLimit ./cmd/pawl
 
-planted: ## plant bugs, each in turn, and say which test finds it; BUGS="no-sync lose-a-join" for some, SHORT=1 at the size of CI
-	$(GO) run ./test/planted $(if $(SHORT),-short) $(BUGS)
+# PAWL_SEED selects only the sample, because the detectors must use their fixed seeds.
+planted: ## plant bugs, each in turn, and say which test finds it; BUGS="no-sync lose-a-join" or SAMPLE=8 for some, SHORT=1 at the size of CI
+	env -u PAWL_SEED -u MAKEFLAGS $(GO) run ./test/planted $(if $(SHORT),-short) $(if $(SAMPLE),-sample $(SAMPLE) -seed $(or $(PAWL_SEED),1)) $(BUGS)
 
 SIM_SECONDS ?= 60
 

@@ -26,7 +26,7 @@ const (
 type pass struct{ part, commit string }
 
 // selectors are the make variables with which a user changes what a suite runs. They reach the runner as environment variables.
-var selectors = strings.Fields(`PAWL_SEED PAWL_RUNS PAWL_BINARY PACKAGES RUN LANGUAGES RULES MODES CASES BUGS SHORT FAMILIES SEEDS LEDGER_FLAGS PROGRAMS
+var selectors = strings.Fields(`PAWL_SEED PAWL_RUNS PAWL_BINARY PACKAGES RUN LANGUAGES RULES MODES CASES BUGS SHORT FAMILIES SEEDS LEDGER_FLAGS PROGRAMS RELEASED_FROM
 	CONSOLE_TESTS CHAOS_SEED SECURE SHIP_FLAGS`)
 
 // testSelector matches the flags with which go test runs less.

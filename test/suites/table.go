@@ -56,6 +56,7 @@ var ciTests = []suite{
 		goTests: []string{"test/conformance Conformance"}},
 	{target: "ledger", sample: "PAWL_RUNS=60", budget: 2 * minutes, download: sdkPackages, build: sdkBuilds,
 		goTests: []string{"test/ledger ^TestLedger$"}},
+	{target: "ledger-releases", sample: "PAWL_RUNS=3", budget: 30 * seconds, download: sdkPackages, build: sdkBuilds},
 	{target: "chaos", sample: "CHAOS_RUNS=sample", budget: 1 * minutes, download: "go-packages", build: "chaos-build"},
 	{target: "console-test", sample: "CONSOLE_TESTS=function,logic,repair,stall", budget: 90 * seconds,
 		download: "go-packages console-packages chromium-packages python-sdk-packages", build: "program python-sdk-build test-tools"},
@@ -64,6 +65,8 @@ var ciTests = []suite{
 	{target: "test-others", budget: 3 * minutes, download: "go-packages", build: "test-all-build"},
 	{target: defaultSuite, sample: goTestSample(longSample...), budget: 90 * seconds, download: "go-packages", build: "test-all-build test-tools",
 		goTests: longSample},
+	{target: "upgrade-recorded", budget: 40 * seconds, download: "agents-packages typescript-ai-packages", build: "program typescript-sdk-build",
+		goTests: []string{"test/upgrade RecordedFunctions"}},
 }
 
 // ciLinters has every linter and type checker.
@@ -103,9 +106,9 @@ var functions = []suite{
 		otherTests: []string{"sdk/typescript/test/ai"}},
 	{target: "python-versions-test", budget: 3 * minutes, download: "python-versions-test-packages", build: "program"},
 	{target: "node-versions-test", budget: 150 * seconds, download: "node-versions-test-packages", build: "program typescript-sdk-test-build"},
-	// CI and the part search run the mode replay, and the next suite runs the mode plain.
-	{target: "conformance", sample: "MODES=faults", budget: 210 * seconds, download: sdkPackages, build: sdkBuilds, goTests: []string{"test/conformance Conformance"}},
-	{target: "conformance-production", sample: "MODES=plain", budget: 150 * seconds, download: sdkPackages + " nginx-packages", build: sdkBuilds,
+	// CI runs the mode replay, and the next suite runs the mode plain. The part search runs classic functions.
+	{target: "conformance", sample: "RULES=forward-only MODES=faults", budget: 210 * seconds, download: sdkPackages, build: sdkBuilds, goTests: []string{"test/conformance Conformance"}},
+	{target: "conformance-production", sample: "RULES=forward-only MODES=plain", budget: 150 * seconds, download: sdkPackages + " nginx-packages", build: sdkBuilds,
 		goTests: []string{"test/conformance ProductionSetting"}},
 	{target: "ledger", budget: 150 * seconds, download: sdkPackages, build: sdkBuilds, goTests: []string{"test/ledger ^TestLedger$"}},
 	{target: "ledger-serverless", sample: "PAWL_RUNS=30", budget: 1 * minutes, download: "go-packages serverless-packages", build: "program typescript-sdk-build"},
@@ -154,9 +157,9 @@ var packaging = []suite{
 
 // beforeSearch has the suites of the part search, which use fixed seeds.
 var beforeSearch = []suite{
-	{target: "conformance", sample: "RULES=classic MODES=replay", budget: 2 * minutes, download: sdkPackages, build: sdkBuilds,
+	{target: "conformance", sample: "RULES=classic MODES=replay,faults", budget: 330 * seconds, download: sdkPackages, build: sdkBuilds,
 		goTests: []string{"test/conformance Conformance"}},
-	{target: "ledger-releases", budget: 3 * minutes, download: sdkPackages, build: sdkBuilds, goTests: []string{"test/ledger ^TestLedger$"}},
+	{target: "ledger-releases", sample: "PAWL_RUNS=72", budget: 4 * minutes, download: sdkPackages, build: sdkBuilds, goTests: []string{"test/ledger ^TestLedger$"}},
 }
 
 // onDemandSuites take too long for the gate, draw new seeds, need data that is not in the repository, or write files to it.
@@ -174,9 +177,10 @@ var onDemandSuites = []suite{
 // searchTargets are the batches of the search that need their own make target. Each one reads PAWL_SEED.
 var searchTargets = []suite{
 	{target: "ledger", budget: 3 * minutes, download: sdkPackages, build: sdkBuilds},
-	{target: "ledger-releases", budget: 3 * minutes, download: sdkPackages, build: sdkBuilds},
+	{target: "ledger-releases", sample: "PAWL_RUNS=36", budget: 2 * minutes, download: sdkPackages, build: sdkBuilds},
 	{target: "ledger-builds", sample: "PAWL_RUNS=60", budget: 2 * minutes, download: sdkPackages, build: sdkBuilds},
-	{target: "conformance", sample: "MODES=faults", budget: 3 * minutes, download: sdkPackages, build: sdkBuilds},
+	{target: "conformance", sample: "RULES=forward-only MODES=faults", budget: 3 * minutes, download: sdkPackages, build: sdkBuilds},
+	{target: "conformance", sample: "RULES=classic MODES=faults", budget: 3 * minutes, download: sdkPackages, build: sdkBuilds},
 	{target: "chaos", sample: "CHAOS_RUNS=processes", budget: 3 * minutes, download: "go-packages", build: "chaos-build"},
 	{target: "chaos", sample: "CHAOS_RUNS=network", budget: 3 * minutes, download: "go-packages", build: "chaos-build"},
 	{target: "chaos", sample: "CHAOS_RUNS=disks", budget: 3 * minutes, download: "go-packages", build: "chaos-build"},
