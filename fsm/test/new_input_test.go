@@ -52,7 +52,20 @@ func TestNewInputKeepsItsDeclarationAfterARollbackAndARestart(t *testing.T) {
 	w.must(&command.TerminateExecution{Exec: f.id})
 	w.must(&command.RestartExecution{Exec: f.id})
 	wantOrigins(w.leaseFrom("f.v1"), newInputOrigins)
-	wantOrigins(w.callFrom("calls"), `"a","b"],"current":["a"`)
+}
+
+func TestRestartOfAnOldWorkerKeepsTheNewestDeclarationCurrent(t *testing.T) {
+	for _, version := range []command.Version{command.Version19, command.Version20} {
+		w := newCallerRig(t, version)
+		w.declareInput(`"b"`)
+		if version == command.Version19 {
+			w.must(&command.RaiseVersion{To: command.Version20})
+		}
+		w.declareInput(`"a"`)
+		wantOrigins(w.callFrom("calls"), `"a","b"],"current":["a","b"`)
+		w.declareInput(`"b"`)
+		wantOrigins(w.callFrom("calls"), newInputOrigins)
+	}
 }
 
 func TestAcceptedInputIsNoLongerNew(t *testing.T) {

@@ -46,16 +46,24 @@ func RecordFields(s *state.State, c *command.RegisterFunction, canary bool) {
 		}
 		if history = withDeclaration(history, c.InputFields, canary, maxInputHistory); !slices.Equal(history, d.InputFields) {
 			d = s.Definitions.Mut(d)
-			d.InputFields = history
 			if s.Since(NewInputsAreMarked) {
-				d.InputFieldsChanged = s.Now
+				d.InputFieldsChanged, d.NewestInputFields = s.Now, newestFields(d, c.InputFields)
 			}
+			d.InputFields = history
 		}
 	}
 	if x, ok := s.EntityTypes.Get(c.Entity); ok && c.StateFields != "" {
 		x.History.Fields = withDeclaration(x.History.Fields, c.StateFields, canary, maxStateHistory)
 		s.EntityTypes.Put(c.Entity, x)
 	}
+}
+
+// newestFields returns the value of Definition.NewestInputFields after a worker has registered a declaration.
+func newestFields(d *state.Definition, registered string) uint32 {
+	if slices.Contains(d.InputFields, registered) {
+		return cmp.Or(d.NewestInputFields, hashFields(d.InputFields[0]))
+	}
+	return hashFields(registered)
 }
 
 func previousInputFields(s *state.State, d *state.Definition) []string {
@@ -105,7 +113,7 @@ func RecordInputOrigins(s *state.State, c *state.Change) {
 		// A worker without a build, another application or a schedule may be older than any number of deployments.
 		origins = d.InputFields
 		if len(origins) > 1 && isNewInput(s, c, d) {
-			e.Function.CurrentOrigins = hashAll(currentFields(s, e, d))
+			e.Function.CurrentOrigins = currentOrigins(s, e, d)
 		}
 	} else if len(d.InputFields) > 1 && DeclaresForwardOnly(s, e) { // The client may be outdated, or newer than a rollback.
 		origins = d.InputFields[:min(len(d.InputFields), maxClientOrigins)]
@@ -126,6 +134,16 @@ func currentFields(s *state.State, e *state.Execution, d *state.Definition) []st
 		return []string{d.InputFields[0], x.InputFields}
 	}
 	return d.InputFields[:1]
+}
+
+// currentOrigins returns the hashes of the current declarations and of the newest one. An old worker that restarts during a
+// deployment looks like a rollback, so it must not fail an input that was written for the new workers.
+func currentOrigins(s *state.State, e *state.Execution, d *state.Definition) []uint32 {
+	hashes := hashAll(currentFields(s, e, d))
+	if d.NewestInputFields != 0 && !slices.Contains(hashes, d.NewestInputFields) {
+		hashes = append(hashes, d.NewestInputFields)
+	}
+	return hashes
 }
 
 // isNewInput reports whether a calling execution first stored an input after the last change of the declarations.

@@ -33,6 +33,8 @@ type Definition struct {
 	InputFields []string // never changed in place; see build.RecordFields
 	// InputFieldsChanged is the time of the last change of InputFields, or 0 if that preceded build.NewInputsAreMarked.
 	InputFieldsChanged types.Millis
+	// NewestInputFields is the hash of the declaration that was added to InputFields last. It is set with InputFieldsChanged.
+	NewestInputFields uint32
 }
 
 // DefinitionKey identifies one version of a definition or a schema.
@@ -65,6 +67,7 @@ func (d *Definition) Fields(f *store.Codec) {
 	store.Each(f, 211, &d.AddedMasks, store.Str)
 	store.Each(f, 300, &d.InputFields, store.Str)
 	store.Signed(f, 301, &d.InputFieldsChanged)
+	store.Num(f, 302, &d.NewestInputFields)
 }
 
 // ToolDiffers reports whether a declaration would change the tool of a version.

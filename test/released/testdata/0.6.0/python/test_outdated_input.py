@@ -150,6 +150,14 @@ def test_a_new_input_waits_for_the_new_worker_of_a_rolling_restart(client: pawl.
     assert_stalls_until(client, address, old, new)
 
 
+def test_a_new_input_survives_the_restart_of_an_old_worker(client: pawl.Client, address: str) -> None:
+    with pawl.Worker(old := book(in_any_currency), client=client):
+        client.start(old, 1, "USD").result(60)
+    deploy_both(client, new := book(in_euros), old)
+    call_book(client)
+    assert_stalls_until(client, address, old, new)
+
+
 def test_a_new_call_never_gets_the_default_of_a_renamed_field(client: pawl.Client, address: str) -> None:
     def renamed(price: int = 900, currency: str = "EUR") -> str:
         return f"{price} {currency}"
