@@ -1,18 +1,27 @@
 """An HTTP/2 connection that carries calls in the Connect protocol. Only the I/O thread uses it.
 
 The SDK does not use grpcio, because a process that has used that library cannot fork safely.
+
+h2 handles headers, settings, pings and the states of streams. It needs about 50 Python calls for each frame, so this
+module handles the frequent frames itself:
+
+- It writes all DATA frames and reads all WINDOW_UPDATE frames, so it alone tracks the windows for sending.
+- It reads the plain DATA frames of streaming responses. The receive windows of h2 count only the other DATA frames.
 """
 
 from __future__ import annotations
 
 import asyncio
 import base64
+import contextlib
 import json
 import math
 import ssl
+import struct
 import time
 from collections import deque
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Any
 
 from h2 import events
@@ -40,7 +49,14 @@ _MAX_STREAMS = 100  # the usual limit of proxies
 # Silence is counted in ticks and not in seconds, so that a pause of this process does not count against the node.
 _TICK_SECONDS = 0.2
 _BYTES_PER_TICK = 12 << 10  # Over a slow link, a response arrives only after the data that was sent before.
-_END_OF_STREAM = 2
+_END_OF_STREAM = 2  # a flag of a Connect message
+# These values are from RFC 9113.
+_FRAME_HEADER = struct.Struct(">IBI")  # the length in 24 bits and the type in 8, the flags, and the stream id
+_FRAME_HEADER_SIZE = _FRAME_HEADER.size
+_DATA, _WINDOW_UPDATE = 0, 8
+_END_STREAM = 1  # a flag of a DATA frame
+_DEFAULT_WINDOW = 65_535
+_WITHOUT_RESERVED_BIT = 0x7FFF_FFFF
 _DOWNLOAD_ERRORS = {
     400: "malformed",
     401: "unauthenticated",
@@ -89,6 +105,14 @@ class _H2Connection(H2Connection):
         return [], [event]
 
 
+@dataclass(slots=True)
+class _Unacknowledged:
+    """The received bytes that have not been returned to a flow control window."""
+
+    total: int = 0
+    direct: int = 0  # the part that has bypassed h2
+
+
 class Stream:
     """One call. `ended` gets None at its regular end, and otherwise the error."""
 
@@ -101,11 +125,13 @@ class Stream:
         self.ended: asyncio.Future[ClusterError | None] = asyncio.get_running_loop().create_future()
         self.paused = False  # The reader is slow, so the stream grants no more window.
         self.on_writable: Callable[[], None] | None = None  # is called when the node has granted more window
+        self.direct = False  # The DATA frames of the response may bypass h2.
+        self.send_balance = 0  # the node's window updates minus the sent bytes
         self._connection = connection
         self._on_message = on_message
         self._framed = framed
         self._received = bytearray()
-        self._unacknowledged = 0
+        self._unacknowledged = _Unacknowledged()
         self._unsent: deque[memoryview] = deque()
         self._closing = False
 
@@ -147,26 +173,38 @@ class Stream:
 
     def resume(self) -> None:
         self.paused = False
-        if self._unacknowledged > _STREAM_WINDOW // 2 and not self.ended.done():
-            self._connection.grant(self._unacknowledged, self.id)
-            self._unacknowledged = 0
+        if self._unacknowledged.total > _STREAM_WINDOW // 2 and not self.ended.done():
+            self._connection.acknowledge(self._unacknowledged, self.id)
 
-    def write_to(self, h2: H2Connection) -> None:
-        while self._unsent:
-            data = self._unsent[0]
-            size = min(len(data), max(h2.local_flow_control_window(self.id), 0), h2.max_outbound_frame_size)
+    def take_frames(self, window: int, max_frame: int) -> tuple[bytes, int, bool]:
+        """Returns the DATA frames that fit the window, the size of their data, and whether they end the request."""
+        parts: list[bytes | memoryview] = []
+        unsent, total, last = self._unsent, 0, False
+        while unsent:
+            data = unsent[0]
+            size = min(len(data), max(window - total, 0), max_frame)
             if size == len(data):
-                self._unsent.popleft()
+                unsent.popleft()
             elif size:
-                self._unsent[0] = data[size:]
+                unsent[0] = data[size:]
             else:
-                return
-            h2.send_data(self.id, bytes(data[:size]), end_stream=self._closing and not self._unsent)
+                break
+            total, last = total + size, self._closing and not unsent
+            parts += _FRAME_HEADER.pack(size << 8 | _DATA, _END_STREAM if last else 0, self.id), data[:size]
+        return b"".join(parts), total, last
 
-    def receive(self, data: bytes, cost: int) -> None:
-        buffer = self._received
+    def receive_headers(self, headers: dict[bytes, bytes]) -> None:
+        self.headers = headers
+        self.direct = self._framed and b"content-length" not in headers  # h2 compares that header with the data.
+
+    def receive(self, data: bytes, cost: int, direct: bool) -> None:
+        buffer, unacknowledged = self._received, self._unacknowledged
         buffer += data
-        self._unacknowledged += cost
+        unacknowledged.total += cost
+        if direct:
+            unacknowledged.direct += cost
+        if unacknowledged.total > _STREAM_WINDOW:
+            self._connection.close("unreachable", "HTTP/2 error: the server has exceeded the flow control window")
         while self._framed and len(buffer) >= 5 and self.headers[b":status"] == b"200" and not self.ended.done():
             flags, end = buffer[0], 5 + int.from_bytes(buffer[1:5])
             if len(buffer) < end:
@@ -250,7 +288,10 @@ class Connection(asyncio.Protocol):
         self._streams: dict[int, Stream] = {}
         self._retired = False
         self._heard = False
-        self._unacknowledged = 0
+        self._unacknowledged = _Unacknowledged()
+        self._send_window = _DEFAULT_WINDOW  # of the whole connection
+        self._partial_frame = b""  # an incomplete frame header or WINDOW_UPDATE frame
+        self._missing_bytes = 0  # the rest of the frame that h2 is reading
         self._timer: asyncio.TimerHandle | None = None
         self._dead_ticks = math.ceil(keepalive_timeout / _TICK_SECONDS)
         self._backoff = backoff
@@ -268,7 +309,8 @@ class Connection(asyncio.Protocol):
             {SettingCodes.INITIAL_WINDOW_SIZE: _STREAM_WINDOW, SettingCodes.MAX_FRAME_SIZE: _MAX_FRAME}
         )
         self._h2.max_inbound_frame_size = _MAX_FRAME  # A large frame may arrive together with the acknowledgement.
-        self.grant(_CONNECTION_WINDOW, None)
+        self._h2.increment_flow_control_window(_CONNECTION_WINDOW)
+        self._flush()
 
     def connection_lost(self, exc: Exception | None) -> None:
         if isinstance(exc, ssl.SSLError) and not self._heard:
@@ -300,18 +342,29 @@ class Connection(asyncio.Protocol):
         return stream
 
     def pump(self, stream: Stream) -> None:
-        try:
-            stream.write_to(self._h2)
-        except ProtocolError:  # The node has ended the stream, and the event that says so is next.
-            return
-        self._flush()
+        """Sends as much of a stream's data as the flow control windows allow."""
+        window = min(self._send_window, self._h2.remote_settings.initial_window_size + stream.send_balance)
+        frames, size, last = stream.take_frames(window, self._h2.max_outbound_frame_size)
+        self._send_window -= size
+        stream.send_balance -= size
+        frames = self._h2.data_to_send() + frames
+        if last:
+            with contextlib.suppress(ProtocolError):  # The node has reset the stream, and that event is next.
+                self._h2.end_stream(stream.id)
+            self._h2.clear_outbound_data_buffer()  # The last DATA frame already has the flag.
+        self._write(frames)
 
-    def grant(self, size: int, stream_id: int | None) -> None:
+    def acknowledge(self, received: _Unacknowledged, stream_id: int) -> None:
+        """Returns received bytes to the window of a stream, or to that of the connection if stream_id is 0."""
+        parsed, direct = received.total - received.direct, received.direct
+        received.total = received.direct = 0
         try:
-            self._h2.increment_flow_control_window(size, stream_id)
-        except (ProtocolError, KeyError):  # as in pump
+            if parsed:
+                self._h2.increment_flow_control_window(parsed, stream_id or None)
+        except (ProtocolError, KeyError):  # The node has ended the stream, and that event is next.
             return
-        self._flush()
+        update = _FRAME_HEADER.pack(4 << 8 | _WINDOW_UPDATE, 0, stream_id) + direct.to_bytes(4) if direct else b""
+        self._write(self._h2.data_to_send() + update)
 
     def finish(self, stream: Stream, error: ClusterError | None) -> None:
         if self._streams.pop(stream.id, None) is None:
@@ -351,6 +404,39 @@ class Connection(asyncio.Protocol):
             self.close("no_streams", f"the server supports only HTTP/1, or expects https://; {NEEDS_HTTP2}")
             return
         self._heard, self._silent_ticks, self._bytes_since_heard = True, 0, 0
+        self._read_frames(data)
+
+    def _read_frames(self, data: bytes) -> None:
+        """Handles window updates and the complete DATA frames of direct streams, and passes all other bytes to h2."""
+        data = self._partial_frame + data
+        handled, start, size = 0, self._missing_bytes, len(data)
+        while (body := start + _FRAME_HEADER_SIZE) <= size:
+            length_and_type, flags, id = _FRAME_HEADER.unpack_from(data, start)
+            length, kind, id = length_and_type >> 8, length_and_type & 0xFF, id & _WITHOUT_RESERVED_BIT
+            end, stream = body + length, self._streams.get(id)
+            if kind == _WINDOW_UPDATE and length == 4:
+                if end > size:
+                    break
+                increment = int.from_bytes(data[body:end]) & _WITHOUT_RESERVED_BIT
+                direct = increment > 0  # h2 rejects an increment of 0.
+            else:
+                direct = kind == _DATA and not flags and end <= size and stream is not None and stream.direct
+            if direct:
+                if handled < start:
+                    self._parse(data[handled:start])
+                handled = end
+                if kind == _DATA:
+                    self._receive_data(stream, data[body:end], length, direct=True)
+                else:
+                    self._receive_window_update(id, increment)
+            start = end
+        self._partial_frame, self._missing_bytes = data[start:], max(start - size, 0)
+        if rest := data[handled:start]:
+            self._parse(rest)
+
+    def _parse(self, data: bytes) -> None:
+        if self.closed:
+            return
         try:
             received = self._h2.receive_data(data)
         except ProtocolError as error:
@@ -360,27 +446,42 @@ class Connection(asyncio.Protocol):
             self._handle(event)
         self._flush()
 
+    def _receive_data(self, stream: Stream | None, data: bytes, cost: int, direct: bool) -> None:
+        unacknowledged = self._unacknowledged
+        unacknowledged.total += cost
+        if direct:
+            unacknowledged.direct += cost
+        if unacknowledged.total > _CONNECTION_WINDOW // 2:
+            self.acknowledge(unacknowledged, 0)
+        if stream is not None:
+            stream.receive(data, cost, direct)
+
+    def _receive_window_update(self, stream_id: int, increment: int) -> None:
+        if stream_id == 0:
+            self._send_window += increment
+        elif (stream := self._streams.get(stream_id)) is not None:
+            stream.send_balance += increment
+        self._pump_congested()
+
+    def _pump_congested(self) -> None:
+        for stream in list(self._streams.values()):
+            if stream.congested:
+                self.pump(stream)
+                if stream.on_writable is not None:
+                    stream.on_writable()
+
     def _handle(self, event: events.Event) -> None:
         stream = self._streams.get(getattr(event, "stream_id", 0))
         if isinstance(event, events.DataReceived):
-            self._unacknowledged += event.flow_controlled_length
-            if self._unacknowledged > _CONNECTION_WINDOW // 2:
-                self.grant(self._unacknowledged, None)
-                self._unacknowledged = 0
-            if stream is not None:
-                stream.receive(event.data, event.flow_controlled_length)
-        elif isinstance(event, events.WindowUpdated | events.RemoteSettingsChanged):
-            for waiting in list(self._streams.values()):
-                if waiting.congested:
-                    self.pump(waiting)
-                    if waiting.on_writable is not None:
-                        waiting.on_writable()
+            self._receive_data(stream, event.data, event.flow_controlled_length, direct=False)
+        elif isinstance(event, events.RemoteSettingsChanged):
+            self._pump_congested()
         elif isinstance(event, events.ConnectionTerminated):
             self._handle_goaway(event)
         elif stream is None:
             pass
         elif isinstance(event, events.ResponseReceived):
-            stream.headers = dict(event.headers)
+            stream.receive_headers(dict(event.headers))
         elif isinstance(event, events.StreamEnded):
             self.finish(stream, stream.receive_end(self.host))
         elif isinstance(event, events.StreamReset):
@@ -398,7 +499,10 @@ class Connection(asyncio.Protocol):
         self.retire()
 
     def _flush(self) -> None:
-        if (data := self._h2.data_to_send()) and not self.closed:
+        self._write(self._h2.data_to_send())
+
+    def _write(self, data: bytes) -> None:
+        if data and not self.closed:
             self._bytes_since_heard += len(data)
             self._transport.write(data)
 
