@@ -14,6 +14,7 @@ from h2.settings import SettingCodes
 from hyperframe.frame import DataFrame
 from support import SEED
 
+from pawl._threads import Mailbox
 from pawl._transport import http2
 from pawl._transport.http2 import Connection, KeepaliveBackoff, Stream
 
@@ -34,7 +35,7 @@ class Peer(asyncio.Transport):
         self.h2 = H2Connection(H2Configuration(client_side=False))
         self.h2.initiate_connection()
         self.events: list[events.Event] = []
-        engine: Any = SimpleNamespace(sockets=set())
+        engine: Any = SimpleNamespace(sockets=set(), run_batch=Mailbox(asyncio.get_running_loop()).run_batch)
         self.connection = Connection(engine, "node", False, 0, KeepaliveBackoff())
         self.connection.connection_made(self)
         self.flush()

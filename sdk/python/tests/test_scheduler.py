@@ -3,6 +3,7 @@
 import threading
 from collections import deque
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from types import SimpleNamespace
 
 import pytest
@@ -24,7 +25,8 @@ class Rig:
         self.timers: list[Callable[[], object]] = []
         self.pool: list[Callable[[], object]] = []
         self.wakeups = 0
-        self.scheduler = Scheduler(Mailbox(self))
+        self.mailbox = Mailbox(self)
+        self.scheduler = Scheduler(self.mailbox)
 
     def call_soon(self, callback: Callable[[], object]) -> None:
         self.ready.append(callback)
@@ -95,6 +97,80 @@ def test_a_blocked_function_holds_back_neither_earlier_results_nor_later_functio
     assert (woken, idle) == (["a", "b"], [])
     rig.run(seconds=1)
     assert (woken, idle, rig.timers) == (list("ab" + waiting), ["a"], [])
+
+
+def test_a_followup_runs_once_after_its_batch_without_another_iteration(rig: Rig) -> None:
+    order: list[str] = []
+
+    def flush() -> None:
+        order.append("flush")
+
+    for name in "ab":
+        rig.mailbox.post(rig.mailbox.after_batch, flush)
+        rig.mailbox.post(order.append, name)
+    rig.ready.popleft()()
+    assert (order, list(rig.ready)) == (["a", "b", "flush"], [])
+
+
+def test_a_followup_runs_outside_a_batch_and_after_another_followup(rig: Rig) -> None:
+    order: list[str] = []
+    rig.mailbox.after_batch(lambda: rig.mailbox.after_batch(lambda: order.append("second")))
+    rig.mailbox.after_batch(lambda: order.append("first"))
+    assert order == []
+    rig.run()
+    assert order == ["first", "second"]
+
+
+def test_followups_run_although_the_batch_and_another_followup_fail(rig: Rig, caplog: pytest.LogCaptureFixture) -> None:
+    ran: list[bool] = []
+
+    def batch() -> None:
+        rig.mailbox.after_batch(lambda: 1 / 0)
+        rig.mailbox.after_batch(lambda: ran.append(True))
+        raise KeyError
+
+    with pytest.raises(KeyError):
+        rig.mailbox.run_batch(batch)
+    assert (ran, caplog.messages) == ([True], ["internal error"])
+
+
+def test_the_io_thread_wakes_another_loop_once_at_the_end_of_a_batch(rig: Rig) -> None:
+    engine, ended = _threads.engine(), threading.Event()
+    order: list[object] = []
+
+    def batch() -> None:
+        for name in "ab":
+            engine.post_to(rig.mailbox, order.append, name)
+        order.append(rig.wakeups)
+        engine.after_batch(ended.set)
+
+    engine.post(batch)
+    assert ended.wait(DEADLINE)
+    rig.run()
+    assert (order, rig.wakeups) == ([0, "a", "b"], 1)
+
+
+def test_a_submitted_task_starts_after_the_earlier_callbacks() -> None:
+    engine = _threads.engine()
+    order: list[str] = []
+
+    async def task() -> None:
+        order.append("task")
+
+    engine.defer(order.append, "callback")  # like a post whose wake-up the loop has not polled yet
+    engine.submit(task()).result(DEADLINE)
+    assert order == ["callback", "task"]
+
+
+def test_the_io_thread_misses_no_wakeup_from_concurrent_threads() -> None:
+    engine = _threads.engine()
+
+    def post_and_wait(_: int) -> bool:
+        engine.post((arrived := threading.Event()).set)
+        return arrived.wait(DEADLINE)
+
+    with ThreadPoolExecutor(4) as pool:
+        assert all(pool.map(post_and_wait, range(2000)))
 
 
 def test_a_result_reaches_the_io_thread_although_the_next_pool_job_blocks(monkeypatch: pytest.MonkeyPatch) -> None:

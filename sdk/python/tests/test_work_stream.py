@@ -8,6 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from pawl._threads import Mailbox
 from pawl._worker.job import Completion, Job, StepCode, start_step
 from pawl._worker.work_stream import Options, WorkStream
 from pawl.api.v1.worker_pb2 import WorkRequest, WorkResponse
@@ -32,7 +33,7 @@ def test_a_repeatedly_interrupted_large_report_lets_other_reports_pass(caplog):
         return [report.task_id for request in sent for report in request.reports]
 
     with closing(ManualLoop()) as loop:
-        channel = SimpleNamespace(settings=SimpleNamespace(namespace=""), engine=SimpleNamespace(loop=loop))
+        channel = SimpleNamespace(settings=SimpleNamespace(namespace=""), engine=Mailbox(loop))
         work_stream = WorkStream(channel, Options("worker", "", 1, None, False, None), {}, {}, None)
         for task, size in ("large", 600_000), ("small", 10):
             job = Job(None, SimpleNamespace(task_id=task, lease=1), "{}", 0)
@@ -55,9 +56,7 @@ def rig(monkeypatch):
         sent, started = [], []
         monkeypatch.setattr("pawl._worker.work_stream.start_step", lambda _, job, code: started.append(job))
         stream = SimpleNamespace(congested=False, send=lambda data: sent.append(WorkRequest.FromString(data)))
-        channel = SimpleNamespace(
-            settings=SimpleNamespace(namespace=""), engine=SimpleNamespace(loop=loop, post=loop.call_soon)
-        )
+        channel = SimpleNamespace(settings=SimpleNamespace(namespace=""), engine=Mailbox(loop))
         steps = {"pay": StepCode("pay", None, None, False)}
         work = WorkStream(channel, Options("worker", "", 1, None, False, None), steps, {}, None)
         work.attach(stream)

@@ -7,10 +7,10 @@ demand, and a forked child starts its own.
 import _thread
 import asyncio
 import concurrent.futures
-import contextlib
 import contextvars
 import logging
 import os
+import socket
 import threading
 import time
 from collections import deque
@@ -26,6 +26,7 @@ log = logging.getLogger("pawl")
 _IDLE_SECONDS = 2.0
 _LATE_SECONDS = 0.02
 _MAX_WAKING = 32
+_WAKE_READ_BYTES = 256  # Normally only one byte is waiting.
 
 
 def start_loop(name: str) -> asyncio.AbstractEventLoop:
@@ -46,12 +47,17 @@ def start_loop(name: str) -> asyncio.AbstractEventLoop:
 
 
 class Mailbox:
-    """Passes callbacks to an event loop. Unlike with call_soon_threadsafe, a burst needs only one system call."""
+    """Passes callbacks to an event loop. Unlike with call_soon_threadsafe, a burst needs only one system call.
+
+    A batch is one burst of callbacks, or one read from a connection. See after_batch.
+    """
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self.loop = loop
         self._posted: deque[tuple[Callable[..., object], tuple[Any, ...]]] = deque()
         self._woken = False
+        self._in_batch = False
+        self._followups: dict[Callable[[], object], None] = {}  # an ordered set
         self._context = contextvars.Context()  # Callbacks must not see the context of the code that posts them.
 
     def post(self, callback: Callable[..., object], *args: Any) -> None:
@@ -69,8 +75,10 @@ class Mailbox:
         """Makes the loop run the waiting callbacks. The system call releases the GIL, so it may switch threads."""
         if self._posted and not self._woken:
             self._woken = True
-            with contextlib.suppress(RuntimeError):
+            try:  # noqa: SIM105  # contextlib.suppress would add three calls to each wake-up.
                 self.loop.call_soon_threadsafe(self._run_posted, context=self._context)
+            except RuntimeError:
+                pass
 
     def move_to(self, other: "Mailbox") -> None:
         """Posts the waiting callbacks to another loop. This mailbox's loop must be blocked meanwhile."""
@@ -78,8 +86,38 @@ class Mailbox:
             callback, args = self._posted.popleft()
             other.post(callback, *args)
 
+    def run_batch(self, callback: Callable[..., object], *args: Any) -> None:
+        """Runs a callback, and then those that it has passed to after_batch. Only the loop's thread may call it."""
+        self._in_batch = True
+        try:
+            callback(*args)
+        finally:
+            self._in_batch = False
+            if self._followups:
+                self._run_followups()
+
+    def after_batch(self, callback: Callable[[], object]) -> None:
+        """Runs a callback once at the end of the current batch. Only the loop's thread may call it.
+
+        call_soon would cost another iteration of the loop, whose poll releases the GIL. It is used outside a batch.
+        """
+        if not self._in_batch and not self._followups:
+            self.loop.call_soon(self._run_followups)
+        self._followups[callback] = None
+
+    def _run_followups(self) -> None:
+        followups, self._followups = self._followups, {}
+        for callback in followups:
+            try:
+                callback()
+            except Exception:
+                log.exception("internal error")
+
     def _run_posted(self) -> None:
         self._woken = False
+        self.run_batch(self._run_callbacks)
+
+    def _run_callbacks(self) -> None:
         for _ in range(len(self._posted)):
             callback, args = self._posted.popleft()
             try:
@@ -98,6 +136,19 @@ class Engine(Mailbox):
         self._step_loop_lock = threading.Lock()
         self._step_loop: Mailbox | None = None
         self._tasks: set[asyncio.Task[Any]] = set()
+        # The loop's own wake-up socket needs two reads, an exception and two callbacks for each wake-up.
+        self._wake_reader, self._wake_writer = socket.socketpair()
+        self._wake_reader.setblocking(False)
+        self._wake_writer.setblocking(False)
+        self.loop.call_soon_threadsafe(self.loop.add_reader, self._wake_reader, self._on_wake, context=self._context)
+
+    def wake(self) -> None:
+        if self._posted and not self._woken:
+            self._woken = True
+            try:  # noqa: SIM105
+                self._wake_writer.send(b"\0")
+            except OSError:  # A forked child may have closed the descriptor.
+                pass
 
     def step_loop(self) -> Mailbox:
         """Returns the event loop for live replays and for workers that serve inline steps. Any thread may call it.
@@ -118,7 +169,18 @@ class Engine(Mailbox):
         if not _pool.expects_thread():
             self.wake()
 
+    def post_to(self, mailbox: Mailbox, callback: Callable[..., object], *args: Any) -> None:
+        """Posts a callback from the I/O thread to another loop, which wakes at the end of the batch.
+
+        A thread that wakes earlier competes with the rest of the batch for the GIL.
+        """
+        mailbox.defer(callback, *args)
+        self.after_batch(mailbox.wake)
+
     def submit(self, coroutine: Coroutine[Any, Any, T]) -> concurrent.futures.Future[T]:
+        """Starts a task from any thread. The task starts after the callbacks that have been posted so far."""
+        if self._posted:
+            self.loop.call_soon_threadsafe(self._run_posted, context=self._context)
         return asyncio.run_coroutine_threadsafe(coroutine, self.loop)
 
     def background(self, coroutine: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
@@ -127,6 +189,13 @@ class Engine(Mailbox):
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         return task
+
+    def _on_wake(self) -> None:
+        try:  # noqa: SIM105
+            self._wake_reader.recv(_WAKE_READ_BYTES)
+        except BlockingIOError:
+            pass
+        self._run_posted()
 
 
 # The arguments of run_in_thread, and the time of that call.

@@ -141,7 +141,7 @@ class Link:
         future, mailbox = loop.create_future(), self._mailbox
         if mailbox is None or mailbox.loop is not loop:
             mailbox = self._mailbox = Mailbox(loop)
-        run = Run(start, functools.partial(mailbox.post, _resolve, future))
+        run = Run(start, functools.partial(channel.engine.post_to, mailbox, _resolve, future))
         channel.engine.post(session.add, run)
         await future
         return run

@@ -48,7 +48,7 @@ class Session:
         self._last += 1
         self._runs[self._last] = run
         if not self._unsent:
-            self._channel.engine.loop.call_soon(self._flush)
+            self._channel.engine.after_batch(self._flush)
         self._unsent.append(self._last)
         if not self._serving:
             self._serving = True

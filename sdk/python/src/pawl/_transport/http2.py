@@ -404,7 +404,7 @@ class Connection(asyncio.Protocol):
             self.close("no_streams", f"the server supports only HTTP/1, or expects https://; {NEEDS_HTTP2}")
             return
         self._heard, self._silent_ticks, self._bytes_since_heard = True, 0, 0
-        self._read_frames(data)
+        self._engine.run_batch(self._read_frames, data)
 
     def _read_frames(self, data: bytes) -> None:
         """Handles window updates and the complete DATA frames of direct streams, and passes all other bytes to h2."""

@@ -155,7 +155,7 @@ def start_step(work_stream: WorkStream, job: Job, code: StepCode) -> None:
         _conclude(work_stream, job, verdict, work_stream.engine.post)
     else:
         work_stream.handover.offer(job, False)
-        mailbox.post(context.run, _create_task, work_stream, job, code)
+        work_stream.engine.post_to(mailbox, context.run, _create_task, work_stream, job, code)
 
 
 def _run(work_stream: WorkStream, job: Job, code: StepCode) -> None:

@@ -28,15 +28,14 @@ class Scheduler:
         self._engine = engine
         self._inline: _Queue = deque()  # These turns run the function's code, so they need a pool thread.
         self._wakeups: _Queue = deque()  # These turns wake the function's own thread.
-        self._starting = self._checking = False
+        self._checking = False
 
     def submit(self, turn: Turn, inline: bool) -> None:
         """Queues a turn. Only the I/O thread may call it."""
         queue = self._inline if inline else self._wakeups
         queue.append((turn, time.monotonic()))
-        if len(queue) == 1 and not self._starting:
-            self._starting = True
-            self._engine.loop.call_soon(self._start)
+        if len(queue) == 1:
+            self._engine.after_batch(self._start)
 
     def end_turn(self, callback: Callable[[], object]) -> None:
         """Posts a callback to the I/O thread, and wakes the next function. The caller must be about to block."""
@@ -46,13 +45,16 @@ class Scheduler:
             turn()
 
     def _start(self) -> None:
-        self._starting = False
         if turn := _pop(self._inline):
             run_in_thread(functools.partial(self._run_inline, turn))
-        if turn := _pop(self._wakeups):
+        if self._wakeups and (turn := _pop(self._wakeups)):
             turn()
-        if not self._checking:
+        if self._checking:
+            return
+        if self._inline or self._wakeups:
             self._check_delay()
+        else:
+            self._engine.wake()
 
     def _run_inline(self, turn: Turn | None) -> None:
         while turn is not None:

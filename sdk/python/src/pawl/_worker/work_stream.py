@@ -126,7 +126,7 @@ class WorkStream:
 
     # Without slots, CPython uses slower attribute access for an instance with more than 30 attributes.
     __slots__ = (
-        "_awake_at", "_backlog", "_busy", "_calls", "_credit", "_drivers", "_flushing", "_heartbeat", "_heartbeat_due",
+        "_awake_at", "_backlog", "_busy", "_calls", "_credit", "_drivers", "_heartbeat", "_heartbeat_due",
         "_locals", "_queue", "_received", "_results", "_skipped_millis", "_streams", "_thawed_at", "_ticking",
         "_uncredited", "_verdicts", "_waiting", "blocked_at", "channel", "connected", "declares", "drained", "engine",
         "functions", "handover", "jobs", "killed", "leaving", "name", "options", "pending", "progress",
@@ -177,7 +177,7 @@ class WorkStream:
         self._locals = 0  # jobs that are local steps
         self._verdicts = 0  # pending reports that end the lease of a dispatched task
         self._credit = 0  # granted on this stream, and not used yet
-        self._flushing = self._ticking = False
+        self._ticking = False
         self._skipped_millis = 0
 
     def clock(self) -> float:
@@ -253,12 +253,9 @@ class WorkStream:
         self._wake()
 
     def _wake(self) -> None:
-        if not self._flushing:
-            self._flushing = True
-            self.engine.loop.call_soon(self._flush)
+        self.engine.after_batch(self._flush)
 
     def _flush(self) -> None:
-        self._flushing = False
         if self.leaving and not self.jobs and not self.pending:
             self.drained.set()
         if self.stream is None or self.killed:
