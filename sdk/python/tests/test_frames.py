@@ -35,12 +35,14 @@ class Peer(asyncio.Transport):
         self.h2 = H2Connection(H2Configuration(client_side=False))
         self.h2.initiate_connection()
         self.events: list[events.Event] = []
+        self.writes: list[bytes] = []
         engine: Any = SimpleNamespace(sockets=set(), run_batch=Mailbox(asyncio.get_running_loop()).run_batch)
         self.connection = Connection(engine, "node", False, 0, KeepaliveBackoff())
         self.connection.connection_made(self)
         self.flush()
 
     def write(self, data: Any) -> None:
+        self.writes.append(data)
         self.events += self.h2.receive_data(data)
 
     def abort(self) -> None:
@@ -140,17 +142,16 @@ def test_a_new_initial_window_applies_to_open_streams() -> None:
     assert asyncio.run(run()) == [100, 100, 100, 250]
 
 
-def test_h2_releases_a_stream_that_both_sides_have_ended() -> None:
+def test_a_stream_that_both_sides_have_ended_is_not_reset() -> None:
     async def run() -> None:
         peer = Peer()
-        peer.h2.update_settings({SettingCodes.MAX_CONCURRENT_STREAMS: 1})
+        stream = peer.open([])
+        stream.send(b"request", last=True)
+        assert peer.writes[-1] == DataFrame(stream.id, framed([b"request"]), flags=["END_STREAM"]).serialize()
+        peer.writes.clear()
+        peer.h2.end_stream(stream.id)
         peer.flush()
-        for _ in range(3):
-            stream = peer.open([])
-            stream.send(b"request", last=True)
-            peer.h2.end_stream(stream.id)
-            peer.flush()
-        assert not [event for event in peer.events if isinstance(event, events.StreamReset)]
+        assert (stream.ended.done(), peer.writes) == (True, [])
 
     asyncio.run(run())
 
