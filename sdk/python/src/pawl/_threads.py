@@ -99,7 +99,8 @@ class Mailbox:
     def after_batch(self, callback: Callable[[], object]) -> None:
         """Runs a callback once at the end of the current batch. Only the loop's thread may call it.
 
-        call_soon would cost another iteration of the loop, whose poll releases the GIL. It is used outside a batch.
+        Unlike call_soon, it needs no further iteration of the loop, whose poll would release the GIL. Outside a batch,
+        the callback runs in the next iteration.
         """
         if not self._in_batch and not self._followups:
             self.loop.call_soon(self._run_followups)
@@ -130,16 +131,16 @@ class Engine(Mailbox):
     """The I/O thread of a process. It owns all connections and the state of all workers, so they need no locks."""
 
     def __init__(self) -> None:
+        # With call_soon_threadsafe, each wake-up would cost two reads, an exception and two callbacks.
+        self._wake_reader, self._wake_writer = socket.socketpair()
+        self._wake_reader.setblocking(False)
+        self._wake_writer.setblocking(False)
         super().__init__(start_loop("pawl-io"))
         self.sockets: set[int] = set()
         self.last_step_loop: Mailbox | None = None  # the loop that has most recently run a step
         self._step_loop_lock = threading.Lock()
         self._step_loop: Mailbox | None = None
         self._tasks: set[asyncio.Task[Any]] = set()
-        # The loop's own wake-up socket needs two reads, an exception and two callbacks for each wake-up.
-        self._wake_reader, self._wake_writer = socket.socketpair()
-        self._wake_reader.setblocking(False)
-        self._wake_writer.setblocking(False)
         self.loop.call_soon_threadsafe(self.loop.add_reader, self._wake_reader, self._on_wake, context=self._context)
 
     def wake(self) -> None:
