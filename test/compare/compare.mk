@@ -16,23 +16,24 @@ COMPARE_NAMES = $(sort $(COMPARE_BASE) $(COMPARE_NEW))
 COMPARE_COMMITS = $(foreach name,$(filter-out current $(SDK_RELEASES),$(COMPARE_NAMES)),COMMIT_$(name)=$(name))
 COMPARE_SIDES = $(foreach name,$(COMPARE_BASE) $(COMPARE_NEW),'$(name)=$(call compare_source,$(name))')
 COMPARE_DRIVER = '$(COMPARE_BUILDS)/compare' -builds '$(COMPARE_BUILDS)' -python '$(PY_BIN)/python' \
-  -measure '$(MEASURE)' -workloads '$(WORKLOADS)' $(if $(PAWL_BINARY),-pawl '$(abspath $(PAWL_BINARY))')
+  -measure '$(MEASURE)' -workloads '$(WORKLOADS)' $(if $(ROUNDS),-rounds '$(ROUNDS)') $(if $(PAWL_BINARY),-pawl '$(abspath $(PAWL_BINARY))')
 # "make -n" runs the lines that name $(MAKE) directly, which would fail before the driver and the sources exist.
 COMPARE_MAKE = $(MAKE)
 
-# GOFLAGS is replaced, so that every version is compiled as for a release. Valgrind starts faster without debug information, and still finds the functions' names.
-COMPARE_GO = GOFLAGS='-buildvcs=false -trimpath' $(BUILD_ENV) $(GO) -C '$(call compare_source,$*)' build -ldflags=-w -o '$@'
+# The user's GOFLAGS are omitted, because they could disable optimisations. The shared flags keep all of them, and reuse the build cache of the tests.
+# Valgrind starts faster without debug information, and still finds the functions' names.
+COMPARE_GO = GOFLAGS='$(SHARED_GOFLAGS)' $(BUILD_ENV) $(GO) -C '$(call compare_source,$*)' build -ldflags=-w -o '$@'
 
 .PHONY: bench-compare bench-gate bench-gate-build bench-gate-packages bench-compare-build bench-compare-lint valgrind-packages compare-always
 
-bench-compare: bench-compare-build ## compare instruction counts and timed runs with BASE=COMMIT; needs Linux, valgrind, the git history, Python 3.11 and Node 20
-	$(COMPARE_DRIVER) $(if $(ROUNDS),-rounds '$(ROUNDS)') $(COMPARE_SIDES)
+bench-compare: bench-compare-build ## compare instructions, system calls, context switches and timed runs with BASE=COMMIT; needs Linux, root, valgrind, the git history, Python 3.11 and Node 20
+	$(COMPARE_DRIVER) $(COMPARE_SIDES)
 
-bench-gate: bench-gate-build ## fail if an instruction count is more than 5% above the last release; needs the same
+bench-gate: bench-gate-build ## fail if instructions, system calls or context switches have grown too much since the last release; needs the same
 	$(COMPARE_DRIVER) -gate $(COMPARE_SIDES)
 
 # The gate takes these variables only from the command line, so that the environment cannot weaken it.
-$(foreach setting,MEASURE=counts BASE= NEW= WORKLOADS= PAWL_BINARY=,$(eval bench-gate bench-gate-build: $(setting)))
+$(foreach setting,MEASURE=counts$(COMMA)processes ROUNDS=4 BASE= NEW= WORKLOADS= PAWL_BINARY=,$(eval bench-gate bench-gate-build: $(setting)))
 bench-gate-build: bench-compare-build
 
 bench-gate-packages: valgrind-packages go-packages python-sdk-packages typescript-sdk-packages $(LAST_RELEASE)/downloaded
@@ -71,8 +72,9 @@ $(COMPARE_BUILDS)/%/pawl: $(COMPARE_BUILDS)/%/source
 $(COMPARE_BUILDS)/%/apply: $(COMPARE_BUILDS)/%/source $(COMPARE)/programs/apply/main.go
 	$(COMPARE_GO) '$(CURDIR)/$(COMPARE)/programs/apply/main.go'
 
-$(COMPARE_BUILDS)/%/go: $(COMPARE_BUILDS)/%/source $(COMPARE)/programs/go/main.go
-	$(COMPARE_GO) '$(CURDIR)/$(COMPARE)/programs/go/main.go'
+$(COMPARE_BUILDS)/%/go: $(COMPARE_BUILDS)/%/source $(COMPARE)/programs/go/main.go $(COMPARE)/programs/go/forward.go
+	$(COMPARE_GO) '$(CURDIR)/$(COMPARE)/programs/go/main.go' \
+	  $$(test ! -f '$(call compare_source,$*)/sdk/durable.go' || echo '$(CURDIR)/$(COMPARE)/programs/go/forward.go')
 
 # This installs the SDK with only its pinned runtime dependencies, because optional packages change what it does.
 $(COMPARE_BUILDS)/%/python: $(COMPARE_BUILDS)/%/source | python-sdk-packages

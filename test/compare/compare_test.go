@@ -137,8 +137,10 @@ func TestTablesShowRatiosAndSignificantChanges(t *testing.T) {
 
 func TestOnlyTheSelectedWorkloadsAreBuilt(t *testing.T) {
 	for flags, want := range map[string]string{
-		"":                                     "apply go pawl python typescript",
-		"-measure times":                       "go pawl",
+		"":                   "apply go pawl python typescript",
+		"-measure times":     "go pawl",
+		"-measure processes": "go pawl python typescript",
+		"-measure counts,processes -workloads apply,process-go": "apply go pawl",
 		"-workloads apply":                     "apply",
 		"-workloads apply-json,worker-go":      "apply go pawl",
 		"-workloads worker-python -pawl /pawl": "python",
@@ -155,12 +157,13 @@ func TestOnlyTheSelectedWorkloadsAreBuilt(t *testing.T) {
 
 func TestInvalidOptionsAreRejected(t *testing.T) {
 	for flags, want := range map[string]string{
-		"-measure all":                       "choose counts or times",
+		"-measure all":                       "choose from counts, processes and times",
 		"-workloads apply-json-2":            `no workload matches "apply-json-2"`,
 		"-measure counts -workloads cluster": `no workload matches "cluster"`,
 		"-rounds 1":                          "at least 2",
 		"-gate -measure times":               "at least one instruction count",
 		"-pawl /pawl":                        "MEASURE=counts",
+		"-pawl /pawl -measure processes":     "MEASURE=counts",
 		"old=.":                              "two builds",
 	} {
 		if _, err := parseFlags(strings.Fields(flags)); err == nil || !strings.Contains(err.Error(), want) {

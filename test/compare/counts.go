@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -95,20 +96,32 @@ func (w countedWorkload) perUnit(short, long int64) (float64, error) {
 
 // command returns the program of a workload, with the settings that make its instruction count repeatable.
 func (c *comparison) command(b build, w countedWorkload, address string, executions int) program {
-	inFlight, n := strconv.Itoa(w.inFlight), strconv.Itoa(executions)
 	goEnv := []string{"GOGC=off", "GOMAXPROCS=1", "GODEBUG=asyncpreemptoff=1"}
-	path := filepath.Join(b.dir, w.program)
-	switch w.program {
-	case "apply":
-		return program{[]string{path, w.argument, n}, goEnv}
-	case "go":
-		return program{[]string{path, address, inFlight, n, "3"}, goEnv}
-	case "python": // -S hides the packages that are installed on the machine.
-		return program{[]string{c.python, "-S", programs + "/python/main.py", w.argument, address, inFlight, n}, []string{"PYTHONPATH=" + path, "PYTHONHASHSEED=1"}}
+	if !w.needsServer() {
+		return program{[]string{filepath.Join(b.dir, w.program), w.argument, strconv.Itoa(executions)}, goEnv}
 	}
-	// --predictable moves the compiler and the garbage collector to the main thread, and fixes their schedules.
-	return program{[]string{"node", "--predictable", "--hash-seed=1", "--random-seed=1", programs + "/typescript/main.mjs",
-		filepath.Join(b.source, "sdk/typescript"), address, inFlight, n}, nil}
+	p := c.worker(b, w.program, w.argument, address, w.inFlight, executions)
+	switch w.program {
+	case "go":
+		p.env = append(p.env, goEnv...)
+	case "python": // Under valgrind, the default interval would preempt threads that otherwise run until they wait.
+		p.env = append(p.env, "PYTHONHASHSEED=1", "SWITCH_INTERVAL_SECONDS=1")
+	case "typescript": // --predictable moves the compiler and the garbage collector to the main thread, and fixes their schedules.
+		p.args = slices.Insert(p.args, 1, "--predictable", "--hash-seed=1", "--random-seed=1")
+	}
+	return p
+}
+
+// worker returns the program that serves and calls a three-step function, with the default settings of its language.
+func (c *comparison) worker(b build, language, style, address string, inFlight, executions int) program {
+	path, args := filepath.Join(b.dir, language), []string{address, strconv.Itoa(inFlight), strconv.Itoa(executions)}
+	switch language {
+	case "go":
+		return program{args: slices.Concat([]string{path}, args, []string{"3"})}
+	case "python": // -S hides the packages that are installed on the machine.
+		return program{append([]string{c.python, "-S", programs + "/python/main.py", style}, args...), []string{"PYTHONPATH=" + path}}
+	}
+	return program{args: append([]string{"node", programs + "/typescript/main.mjs", filepath.Join(b.source, "sdk/typescript")}, args...)}
 }
 
 // instructions runs p under cachegrind, and returns the instructions of all its threads.

@@ -1,5 +1,6 @@
-// Command compare compares the speed of two builds, by instruction counts and by alternating timed runs, and prints
-// Markdown tables. "make bench-compare" builds the programs and runs it in the root of the repository; see README.md.
+// Command compare compares the speed of two builds, by instruction counts, by system calls and context switches, and by
+// timed runs. It prints Markdown tables. "make bench-compare" builds the programs and runs it in the root of the
+// repository; see README.md.
 package main
 
 import (
@@ -18,6 +19,7 @@ import (
 // comparison holds the options of a run.
 type comparison struct {
 	counted     []countedWorkload
+	processes   []processWorkload
 	timed       []timedWorkload
 	rounds      int
 	gate, needs bool
@@ -57,11 +59,11 @@ func main() {
 
 func parseFlags(args []string) (*comparison, error) {
 	c, flags := &comparison{}, flag.NewFlagSet("compare [flags] BASE=SOURCE NEW=SOURCE", flag.ExitOnError)
-	measure := flags.String("measure", "", "counts or times; the default is both")
+	measure := flags.String("measure", "", "counts, processes or times, separated by commas; the default is all")
 	workloads := flags.String("workloads", "", "names or prefixes of workloads, separated by commas; the default is all")
 	dir := flags.String("builds", "bin/compare", "the parent of the directories with each build's programs")
-	flags.IntVar(&c.rounds, "rounds", 10, "number of timed runs of each build")
-	flags.BoolVar(&c.gate, "gate", false, "fail if an instruction count is more than 5% above the base")
+	flags.IntVar(&c.rounds, "rounds", 10, "number of runs of each build, for processes and times")
+	flags.BoolVar(&c.gate, "gate", false, "fail if a count exceeds that of the base by more than its limit")
 	flags.BoolVar(&c.needs, "needs", false, "only list the files that each build's directory must have")
 	flags.StringVar(&c.python, "python", "python3", "the Python interpreter")
 	flags.StringVar(&c.server, "pawl", "", "a server binary for both builds, in the instruction counts of workers")
@@ -72,10 +74,10 @@ func parseFlags(args []string) (*comparison, error) {
 	switch {
 	case c.rounds < 2:
 		return nil, errors.New("rounds must be at least 2")
-	case c.server != "" && len(c.timed) > 0:
-		return nil, errors.New("timed runs compare the servers, so PAWL_BINARY needs MEASURE=counts")
-	case c.gate && len(c.counted) == 0:
-		return nil, errors.New("the gate needs at least one instruction count")
+	case c.server != "" && len(c.processes)+len(c.timed) > 0:
+		return nil, errors.New("process counts and timed runs compare the servers, so PAWL_BINARY needs MEASURE=counts")
+	case c.gate && len(c.counted)+len(c.processes) == 0:
+		return nil, errors.New("the gate needs at least one instruction count or process count")
 	case c.needs:
 		return c, nil
 	case flags.NArg() != len(c.builds):
@@ -91,14 +93,24 @@ func parseFlags(args []string) (*comparison, error) {
 func (c *comparison) run(ctx context.Context, out io.Writer) error {
 	names := [2]string{c.builds[0].name, c.builds[1].name}
 	var verdict error
+	if len(c.processes) > 0 { // These come first, so that missing privileges are reported at once.
+		results, err := c.countProcesses(ctx)
+		fmt.Fprintln(out, usageTable(names, results))
+		if c.gate {
+			verdict = checkUsage(names[0], results)
+		}
+		if err != nil {
+			return errors.Join(verdict, err)
+		}
+	}
 	if len(c.counted) > 0 {
 		counts, err := c.countAll(ctx)
 		fmt.Fprintln(out, countsTable(names, counts))
 		if err != nil {
-			return err
+			return errors.Join(verdict, err)
 		}
 		if c.gate {
-			verdict = checkCounts(names[0], counts)
+			verdict = errors.Join(verdict, checkCounts(names[0], counts))
 		}
 	}
 	if len(c.timed) > 0 {

@@ -78,20 +78,25 @@ func withCluster(ctx context.Context, binary string, nodes int, use func(cluster
 // address returns only the leader's address, so that no run pays for forwarded requests.
 func (c cluster) address() string { return c.leader.Client }
 
-// checkLeases returns an error if a lease has expired, because the worker has then repeated some of its work.
-func (c cluster) checkLeases(ctx context.Context) error {
+// get returns the body of the leader's response to a GET request.
+func (c cluster) get(ctx context.Context, path string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, clusterTimeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+c.address()+"/metrics", nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+c.address()+path, nil)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	res, err := http.DefaultClient.Do(req)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer res.Body.Close()
-	metrics, err := io.ReadAll(res.Body)
+	return io.ReadAll(res.Body)
+}
+
+// checkLeases returns an error if a lease has expired, because the worker has then repeated some of its work.
+func (c cluster) checkLeases(ctx context.Context) error {
+	metrics, err := c.get(ctx, "/metrics")
 	if err != nil {
 		return err
 	}

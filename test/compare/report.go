@@ -7,8 +7,14 @@ import (
 	"strings"
 )
 
-// maxGrowthPercent is the release gate's limit for the growth of an instruction count.
-const maxGrowthPercent = 5
+const (
+	// maxGrowthPercent is the release gate's limit for the growth of an instruction count.
+	maxGrowthPercent = 5
+	// maxUsageGrowthPercent is its limit for system calls and context switches. README.md derives it from their noise.
+	maxUsageGrowthPercent = 25
+	// maxTypeScriptGrowthPercent replaces that limit for the TypeScript worker, whose counts vary more.
+	maxTypeScriptGrowthPercent = 75
+)
 
 // checkCounts returns an error that names each count above the limit.
 func checkCounts(base string, counts []count) (err error) {
@@ -41,7 +47,59 @@ func countsTable(names [2]string, counts []count) string {
 	return b.String()
 }
 
-// metric is a row in the table of timed runs.
+// usageRow is one counter of the nodes or of the worker, with its value per execution in each round of each build.
+type usageRow struct {
+	workload, title       string
+	counter, limitPercent int
+	values                [2][]float64
+}
+
+func usageRows(results []usageResult) (rows []usageRow) {
+	titles := [len(usage{})]string{systemCalls: "system calls", contextSwitches: "context switches", cpuNanoseconds: "CPU time, µs"}
+	units := usage{systemCalls: 1, contextSwitches: 1, cpuNanoseconds: 1e3}
+	for _, r := range results {
+		for group, owner := range []string{"Node", "Worker"} {
+			limit := maxUsageGrowthPercent
+			if owner == "Worker" && r.workload.program == "typescript" {
+				limit = maxTypeScriptGrowthPercent
+			}
+			for counter, title := range titles {
+				row := usageRow{workload: fmt.Sprintf("%s, %d in flight", r.workload.name, r.inFlight), title: owner + " " + title,
+					counter: counter, limitPercent: limit}
+				for side, rounds := range r.rounds {
+					for _, u := range rounds {
+						row.values[side] = append(row.values[side], []usage{u.nodes, u.worker}[group][counter]/units[counter])
+					}
+				}
+				rows = append(rows, row)
+			}
+		}
+	}
+	return rows
+}
+
+// checkUsage returns an error that names each count of system calls or context switches above the limit.
+// It ignores CPU time, which varies too much with the speed of the machine.
+func checkUsage(base string, results []usageResult) (err error) {
+	for _, row := range usageRows(results) {
+		growth := 100 * (pairedRatio(row.values[0], row.values[1]).value - 1)
+		if row.counter != cpuNanoseconds && growth > float64(row.limitPercent) {
+			err = errors.Join(err, fmt.Errorf("%s: %.1f%% more %s than in %s; the limit is %d%%",
+				row.workload, growth, strings.ToLower(row.title), base, row.limitPercent))
+		}
+	}
+	return err
+}
+
+func usageTable(names [2]string, results []usageResult) string {
+	table := ratioHeader("Per execution", names)
+	for _, row := range usageRows(results) {
+		table += metric{title: row.title, format: "%.1f"}.row(row.workload, row.values)
+	}
+	return table
+}
+
+// metric is a row in a table of alternating rounds. Only timed runs set value.
 type metric struct {
 	title, format  string
 	higherIsBetter bool
@@ -68,10 +126,20 @@ func (m metric) verdict(ratio interval) string {
 	return "worse"
 }
 
-// timesTable shows the median of each build's rounds, and the ratio of the paired rounds.
+// row shows the median of each build's rounds, and the ratio of the paired rounds.
+func (m metric) row(workload string, values [2][]float64) string {
+	ratio := pairedRatio(values[0], values[1])
+	return fmt.Sprintf("| %s | %s | "+m.format+" | "+m.format+" | %.3f | %.3f to %.3f | %s |\n",
+		workload, m.title, median(values[0]), median(values[1]), ratio.value, ratio.low, ratio.high, m.verdict(ratio))
+}
+
+func ratioHeader(title string, names [2]string) string {
+	return fmt.Sprintf("| Workload | %s | %s | %s | Ratio | 95%% confidence interval | Change |\n|---|---|--:|--:|--:|--:|---|\n", title, names[0], names[1])
+}
+
 func timesTable(names [2]string, workloads []timedWorkload, all samples) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "| Workload | Metric | %s | %s | Ratio | 95%% confidence interval | Change |\n|---|---|--:|--:|--:|--:|---|\n", names[0], names[1])
+	b.WriteString(ratioHeader("Metric", names))
 	for _, w := range workloads {
 		for _, m := range w.metrics() {
 			var values [2][]float64
@@ -80,9 +148,7 @@ func timesTable(names [2]string, workloads []timedWorkload, all samples) string 
 					values[i] = append(values[i], m.value(s))
 				}
 			}
-			ratio := pairedRatio(values[0], values[1])
-			fmt.Fprintf(&b, "| %s | %s | "+m.format+" | "+m.format+" | %.3f | %.3f to %.3f | %s |\n",
-				w.name, m.title, median(values[0]), median(values[1]), ratio.value, ratio.low, ratio.high, m.verdict(ratio))
+			b.WriteString(m.row(w.name, values))
 		}
 	}
 	return b.String()

@@ -27,29 +27,35 @@ type samples [2]map[string][]sample
 // machine's speed affects both equally.
 func order(round int) [2]int { return [2]int{round % 2, 1 - round%2} }
 
-// timeAll starts a new cluster for each build in each round, so that the rounds are independent.
-func (c *comparison) timeAll(ctx context.Context) (samples, error) {
-	all := samples{{}, {}}
+// alternate calls run with the index of each build in each round, and stops at the first error.
+func (c *comparison) alternate(title string, run func(side int) error) error {
 	for round := range c.rounds {
-		for _, i := range order(round) {
-			b := c.builds[i]
-			fmt.Fprintf(os.Stderr, "round %d of %d: %s\n", round+1, c.rounds, b.name)
-			err := withCluster(ctx, filepath.Join(b.dir, "pawl"), 3, func(nodes cluster) error {
-				for _, w := range append([]timedWorkload{warmUp}, c.timed...) {
-					s, err := w.run(ctx, b, nodes)
-					if err != nil {
-						return fmt.Errorf("%s: %w", w.name, err)
-					}
-					all[i][w.name] = append(all[i][w.name], s)
-				}
-				return nil
-			})
-			if err != nil {
-				return all, fmt.Errorf("time %s: %w", b.name, err)
+		for _, side := range order(round) {
+			fmt.Fprintf(os.Stderr, "%s, round %d of %d: %s\n", title, round+1, c.rounds, c.builds[side].name)
+			if err := run(side); err != nil {
+				return fmt.Errorf("%s in %s: %w", title, c.builds[side].name, err)
 			}
 		}
 	}
-	return all, nil
+	return nil
+}
+
+// timeAll starts a new cluster for each build in each round, so that the rounds are independent.
+func (c *comparison) timeAll(ctx context.Context) (samples, error) {
+	all := samples{{}, {}}
+	return all, c.alternate("timed runs", func(side int) error {
+		b := c.builds[side]
+		return withCluster(ctx, filepath.Join(b.dir, "pawl"), 3, func(nodes cluster) error {
+			for _, w := range append([]timedWorkload{warmUp}, c.timed...) {
+				s, err := w.run(ctx, b, nodes)
+				if err != nil {
+					return fmt.Errorf("%s: %w", w.name, err)
+				}
+				all[side][w.name] = append(all[side][w.name], s)
+			}
+			return nil
+		})
+	})
 }
 
 func (w timedWorkload) run(ctx context.Context, b build, nodes cluster) (s sample, err error) {

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -38,6 +37,35 @@ var countedWorkloads = []countedWorkload{
 
 func (w countedWorkload) needsServer() bool { return w.program != "apply" }
 
+// processWorkload runs a worker against a cluster, while the kernel counts the system calls and context switches of both.
+type processWorkload struct {
+	name string
+	// program is a file in the directory of a build, and style selects the style of the program python.
+	program, style string
+	nodes          int
+	// loads run in this order on the same cluster. The light load comes first, before the nodes have work in the background.
+	loads []load
+}
+
+// function returns the name of the worker's function. The Go program appends the number of steps.
+func (w processWorkload) function() string {
+	if w.program == "go" {
+		return "chain3"
+	}
+	return "chain"
+}
+
+// load is a number of concurrent executions, with the executions of a short and of a long run.
+type load struct{ inFlight, few, many int }
+
+var processWorkloads = []processWorkload{
+	{"process-go", "go", "", 1, []load{{1, 10, 160}, {64, 128, 2176}}},
+	{"process-python-def", "python", "def", 1, []load{{1, 40, 190}, {64, 128, 1152}}},
+	{"process-python-async", "python", "async", 1, []load{{1, 40, 190}, {64, 128, 2176}}},
+	{"process-typescript", "typescript", "", 1, []load{{1, 40, 340}, {64, 512, 4608}}},
+	{"process-cluster", "go", "", 3, []load{{1, 10, 160}, {64, 128, 1664}}},
+}
+
 // timedWorkload runs the Go program against three nodes.
 type timedWorkload struct {
 	name                        string
@@ -53,13 +81,16 @@ var timedWorkloads = []timedWorkload{
 
 // selectWorkloads selects the workloads whose names equal an item of list, or start with it and a hyphen.
 func (c *comparison) selectWorkloads(measure, list string) error {
-	if !slices.Contains([]string{"", "counts", "times"}, measure) {
-		return fmt.Errorf("measure is %q; choose counts or times", measure)
+	split := func(s string) []string { return strings.Fields(strings.ReplaceAll(s, ",", " ")) }
+	kinds, items := split(measure), split(list)
+	for _, kind := range kinds {
+		if !slices.Contains([]string{"counts", "processes", "times"}, kind) {
+			return fmt.Errorf("measure has %q; choose from counts, processes and times", kind)
+		}
 	}
-	items := strings.Fields(strings.ReplaceAll(list, ",", " "))
 	unused, available := slices.Clone(items), []string(nil)
 	selected := func(kind, name string) bool {
-		if cmp.Or(measure, kind) != kind {
+		if len(kinds) > 0 && !slices.Contains(kinds, kind) {
 			return false
 		}
 		matches := func(item string) bool { return strings.HasPrefix(name+"-", item+"-") }
@@ -69,6 +100,11 @@ func (c *comparison) selectWorkloads(measure, list string) error {
 	for _, w := range countedWorkloads {
 		if selected("counts", w.name) {
 			c.counted = append(c.counted, w)
+		}
+	}
+	for _, w := range processWorkloads {
+		if selected("processes", w.name) {
+			c.processes = append(c.processes, w)
 		}
 	}
 	for _, w := range timedWorkloads {
@@ -88,6 +124,9 @@ func (c *comparison) files() (files []string) {
 		if files = append(files, w.program); w.needsServer() && c.server == "" {
 			files = append(files, "pawl")
 		}
+	}
+	for _, w := range c.processes {
+		files = append(files, w.program, "pawl")
 	}
 	if len(c.timed) > 0 {
 		files = append(files, "go", "pawl")

@@ -1,5 +1,6 @@
 // Command go serves a function, runs a fixed number of executions, and checks their results. It prints the elapsed
 // time and the median latency as JSON. It must compile in every tree since release 0.3.0.
+// The function is classic, unless the environment variable FORWARD_ONLY is set.
 //
 //	go ADDRESS IN_FLIGHT EXECUTIONS STEPS
 package main
@@ -29,6 +30,9 @@ type payload struct {
 	P string `json:"p"`
 }
 
+// newDurable is nil if the SDK has no forward-only functions.
+var newDurable func(string, func(*pawl.Context, payload) (payload, error), ...pawl.FunctionOption) *pawl.Function[payload, payload]
+
 // newStep returns a step that drops the first character and appends its name, so a result shows which steps ran.
 func newStep(name string) *pawl.Step[payload, payload] {
 	return pawl.NewStep(name, func(_ context.Context, in payload) (payload, error) { return payload{in.P[1:] + name}, nil })
@@ -54,7 +58,14 @@ func run(address string, inFlight, executions, steps int) error {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	defer cancel(nil)
 	abc := []*pawl.Step[payload, payload]{newStep("a"), newStep("b"), newStep("c")}
-	chain := pawl.NewFunction(fmt.Sprint("chain", steps), func(ctx *pawl.Context, p payload) (payload, error) {
+	declare := pawl.NewFunction[payload, payload]
+	if os.Getenv("FORWARD_ONLY") != "" {
+		declare = newDurable
+	}
+	if declare == nil {
+		return errors.New("FORWARD_ONLY is set, but this SDK has no forward-only functions")
+	}
+	chain := declare(fmt.Sprint("chain", steps), func(ctx *pawl.Context, p payload) (payload, error) {
 		for i := range steps {
 			p = abc[i%3].Must(ctx, p)
 		}

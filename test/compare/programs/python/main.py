@@ -1,6 +1,7 @@
 """Serves a three-step function, runs a fixed number of executions, and checks their results.
 
 Usage: main.py def|async ADDRESS IN_FLIGHT EXECUTIONS. It must run with every SDK since release 0.3.0.
+The function is classic, unless the environment variable FORWARD_ONLY is set.
 """
 
 import asyncio
@@ -18,6 +19,7 @@ TIMEOUT_SECONDS = 300  # keeps leases and calls from expiring under valgrind
 
 style, address = sys.argv[1:3]
 in_flight, executions = map(int, sys.argv[3:])
+declare = pawl.durable if os.environ.get("FORWARD_ONLY") else pawl.function
 
 
 def mark(payload: Payload, name: str) -> Payload:
@@ -38,7 +40,7 @@ def declare_def() -> Chain:
     def c(payload: Payload) -> Payload:
         return mark(payload, "c")
 
-    @pawl.function
+    @declare
     def chain(payload: Payload) -> Payload:
         return c(b(a(payload)))
 
@@ -58,7 +60,7 @@ def declare_async() -> Chain:
     async def c(payload: Payload) -> Payload:
         return mark(payload, "c")
 
-    @pawl.function
+    @declare
     async def chain(payload: Payload) -> Payload:
         return await c(await b(await a(payload)))
 
@@ -83,6 +85,6 @@ async def main() -> None:
         os._exit(0)  # The shutdown of the worker and the interpreter is not part of the workload.
 
 
-# Under valgrind, the default interval would preempt threads that otherwise run until they wait.
-sys.setswitchinterval(1)
+if interval := os.environ.get("SWITCH_INTERVAL_SECONDS"):
+    sys.setswitchinterval(float(interval))
 asyncio.run(main())
