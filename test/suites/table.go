@@ -152,7 +152,8 @@ var packaging = []suite{
 	{target: "arm64-test", budget: 1 * minutes, download: "arm64-test-packages", build: "arm64-test-build", goTests: []string{"test/platforms"}},
 	{target: "ship-test", needsDisk: true, budget: 12 * minutes, download: sdkPackages + " ship-test-packages", build: "python-sdk-build typescript-sdk-build ship-program",
 		goTests: []string{"test/release/*", "test/release/monitoring/grafana", "cmd/pawl ScrapeConfiguration"}},
-	{target: "bench-gate", sample: "WORKLOADS=apply", background: true, budget: 2 * minutes, download: "bench-gate-packages", build: "bench-gate-build"},
+	// Other load changes the number of context switches. This suite has an idle machine, because it is last and the part has no background suite.
+	{target: "bench-gate", sample: "WORKLOADS=apply,process-go", needsDisk: true, budget: 2 * minutes, download: "bench-gate-packages", build: "bench-gate-build"},
 }
 
 // beforeSearch has the suites of the part search, which use fixed seeds.

@@ -30,9 +30,11 @@ func TestTableStaysWithinItsBudgets(t *testing.T) {
 	}
 }
 
-func TestTableGivesTheLatencySuiteAnIdleMachine(t *testing.T) {
-	if last := clusters[len(clusters)-1]; last.target != "chaos-outage" || slices.ContainsFunc(clusters, func(s suite) bool { return s.background }) {
-		t.Errorf("the part clusters ends with %s, want chaos-outage, and no background suite", last.target)
+func TestTableGivesTheMeasuringSuitesAnIdleMachine(t *testing.T) {
+	for target, part := range map[string][]suite{"chaos-outage": clusters, "bench-gate": packaging} {
+		if last := part[len(part)-1]; last.target != target || slices.ContainsFunc(part, func(s suite) bool { return s.background }) {
+			t.Errorf("a part ends with %s, want %s, and no background suite", last.target, target)
+		}
 	}
 }
 
