@@ -39,9 +39,12 @@ func TestBenchComparesFunctionsWithJSON(t *testing.T) {
 		!strings.Contains(text, "100 steps in one execution") || !strings.Contains(text, "20 suspended functions") {
 		t.Errorf("got\n%swant four comparisons, a replay of 100 steps and 20 suspended functions", text)
 	}
+	if _, table, _ := strings.Cut(text, "forward-only functions"); !strings.Contains(table, "STEPS/S") {
+		t.Errorf("got\n%swant a table for forward-only functions", text)
+	}
 	for _, c := range f.Functions.Comparisons {
-		if c.Function.StepsPerSec <= 0 || c.JSON.StepsPerSec <= 0 {
-			t.Errorf("got %+v, want executions of both the function and the JSON workflow", c)
+		if c.Function.StepsPerSec <= 0 || c.ForwardOnly.StepsPerSec <= 0 || c.JSON.StepsPerSec <= 0 {
+			t.Errorf("got %+v, want executions of both functions and of the JSON workflow", c)
 		}
 	}
 }

@@ -21,11 +21,14 @@ type Functions struct {
 	Suspended *Suspended `json:"suspended,omitempty"`
 }
 
-// Comparison is a function and the JSON workflow with the same steps, measured in alternating runs.
+// Comparison has two functions and a JSON workflow with the same steps, measured in alternating runs.
 type Comparison struct {
-	Steps    int  `json:"steps"`
+	Steps int `json:"steps"`
+	// Function is the classic function.
 	Function Load `json:"function"`
-	JSON     Load `json:"json"`
+	// ForwardOnly is the forward-only function. It has an input schema, so the cluster validates each start.
+	ForwardOnly Load `json:"forward_only"`
+	JSON        Load `json:"json"`
 }
 
 // LongFunction reports one execution with many sequential steps.
@@ -53,6 +56,11 @@ const (
 	replays   = 3
 )
 
+// typedInput is the input of the forward-only functions. The SDK derives their input schema from it.
+type typedInput struct {
+	P string `json:"p"`
+}
+
 func echo(_ context.Context, in json.RawMessage) (json.RawMessage, error) { return in, nil }
 
 // benchFunctions returns the declarations that the worker serves. It is a function because a declaration is global.
@@ -69,6 +77,12 @@ func benchFunctions() []pawl.Declaration {
 	all := []pawl.Declaration{steps[0], steps[1], steps[2]}
 	for _, n := range []int{3, manySteps} {
 		all = append(all, pawl.NewFunction(functionName(n), func(c *pawl.Context, p json.RawMessage) (json.RawMessage, error) {
+			return chain(c, p, n), nil
+		}), pawl.NewDurable(forwardOnlyName(n), func(c *pawl.Context, in typedInput) (json.RawMessage, error) {
+			p, err := json.Marshal(in)
+			if err != nil {
+				return nil, err
+			}
 			return chain(c, p, n), nil
 		}))
 	}
@@ -98,6 +112,8 @@ func benchFunctions() []pawl.Declaration {
 }
 
 func functionName(steps int) string { return fmt.Sprint("bench_function_", steps) }
+
+func forwardOnlyName(steps int) string { return fmt.Sprint("bench_forward_only_", steps) }
 
 // sequence returns a JSON workflow whose steps pass one payload along.
 func sequence(steps int) (name string, source []byte) {
@@ -134,12 +150,13 @@ func (b *Bench) functions(ctx context.Context, out *Figures) (err error) {
 	return err
 }
 
-// compare runs JSON, the function twice, and JSON again, so that a drift of the machine's speed affects both alike.
+// compare runs the JSON workflow and both functions, and then repeats them in reverse order, so that a drift of the
+// machine's speed affects all alike.
 func (b *Bench) compare(ctx context.Context, steps, inFlight int) (_ Comparison, err error) {
 	if b.Brief && steps == manySteps { // Even the shortest run completes every execution that is in flight.
 		inFlight = usualLoad
 	}
-	fmt.Fprintf(b.Talk, "%d steps, %d in flight, four times for %d s\n", steps, inFlight, b.Seconds)
+	fmt.Fprintf(b.Talk, "%d steps, %d in flight, six times for %d s\n", steps, inFlight, b.Seconds)
 	workflow, source := sequence(steps)
 	if err := b.client.Apply(ctx, source); err != nil {
 		return Comparison{}, err
@@ -149,8 +166,10 @@ func (b *Bench) compare(ctx context.Context, steps, inFlight int) (_ Comparison,
 		return Comparison{}, err
 	}
 	defer func() { err = errors.Join(err, s.Close(ctx)) }()
-	var runs [4]Load
-	for i, name := range []string{workflow, functionName(steps), functionName(steps), workflow} {
+	// The worker registers the forward-only function with its schema before it serves the first JSON workflow.
+	classic, forwardOnly := functionName(steps), forwardOnlyName(steps)
+	var runs [6]Load
+	for i, name := range []string{workflow, classic, forwardOnly, forwardOnly, classic, workflow} {
 		runs[i], err = b.run(ctx, name+"-", inFlight, func(ctx context.Context) error {
 			_, err := carry(ctx, s, name, input())
 			return err
@@ -159,7 +178,8 @@ func (b *Bench) compare(ctx context.Context, steps, inFlight int) (_ Comparison,
 			return Comparison{}, err
 		}
 	}
-	return Comparison{Steps: steps, Function: mean(runs[1], runs[2], steps), JSON: mean(runs[0], runs[3], steps)}, nil
+	both := func(first int) Load { return mean(runs[first], runs[len(runs)-1-first], steps) }
+	return Comparison{Steps: steps, JSON: both(0), Function: both(1), ForwardOnly: both(2)}, nil
 }
 
 // mean combines two runs of executions with a number of steps. A Load assumes three steps until then.

@@ -52,7 +52,7 @@ an idle machine.`,
 	c.Flags().DurationVar(&f.soak, "soak", 0, "repeat the heaviest workload for this long, kill a node after each round, and finally purge under load")
 	c.Flags().BoolVar(&f.flood, "flood", true, "test overload by offering three times the maximum throughput")
 	c.Flags().BoolVar(&f.secure, "secure", false, "use TLS, tokens, a restricted worker and encryption at rest")
-	c.Flags().BoolVar(&f.functions, "functions", false, "compare durable functions with JSON workflows instead; --waiting sets the number of suspended functions")
+	c.Flags().BoolVar(&f.functions, "functions", false, "compare classic and forward-only functions with JSON workflows instead; --waiting sets the number of suspended functions")
 	addPolicyBenchFlags(c, &f)
 	c.Flags().StringVar(&f.profile, "profile", "fast", "Raft timing profile: lan, fast or wan")
 	c.Flags().StringVar(&f.profiles, "profiles", "", "directory for the CPU profiles of the nodes")
@@ -207,20 +207,28 @@ func writeOverload(b *strings.Builder, by string, o *load.Overload) {
 
 // writeFunctions prints the results of "pawl bench --functions".
 func writeFunctions(b *strings.Builder, f *load.Functions) {
-	t := cli.NewTable(b, "STEPS", "IN FLIGHT", "STEPS/S", "OF JSON", "P50 MS", "OF JSON", "NODES CPU", "WORKER CPU")
-	percent := func(function, json float64) string { return fmt.Sprintf("%.0f%%", 100*function/json) }
-	for _, c := range f.Comparisons {
-		fn, json := c.Function, c.JSON
-		t.Row(fmt.Sprint(c.Steps), fmt.Sprint(fn.InFlight), fmt.Sprintf("%.0f", fn.StepsPerSec), percent(fn.StepsPerSec, json.StepsPerSec),
-			fmt.Sprintf("%.2f", fn.Millis.P50), percent(fn.Millis.P50, json.Millis.P50), percent(fn.NodesCPU, json.NodesCPU), percent(fn.OthersCPU, json.OthersCPU))
-	}
-	_ = t.Flush() // into memory
+	writeComparisons(b, f.Comparisons, func(c load.Comparison) load.Load { return c.Function })
 	fmt.Fprintf(b, "\nCPU is per step, relative to the JSON workflow.\n%d steps in one execution: first tenth %.0f ms, last tenth %.0f ms, replay %.0f ms\n",
 		f.Long.Steps, f.Long.FirstMillis, f.Long.LastMillis, f.Long.ReplayMillis)
 	if s := f.Suspended; s != nil {
 		fmt.Fprintf(b, "%d suspended functions: %d bytes each on a node; the worker used %.0f MB, and %.0f MB at a tenth\n",
 			s.Executions, s.NodeBytes, s.WorkerAllMB, s.WorkerTenthMB)
 	}
+	b.WriteString("\nThe results above are for classic functions. These are for forward-only functions with an input schema:\n")
+	writeComparisons(b, f.Comparisons, func(c load.Comparison) load.Load { return c.ForwardOnly })
+	b.WriteByte('\n')
+}
+
+// writeComparisons prints a table that compares one kind of function with the JSON workflow.
+func writeComparisons(b *strings.Builder, comparisons []load.Comparison, function func(load.Comparison) load.Load) {
+	t := cli.NewTable(b, "STEPS", "IN FLIGHT", "STEPS/S", "OF JSON", "P50 MS", "OF JSON", "NODES CPU", "WORKER CPU")
+	percent := func(function, json float64) string { return fmt.Sprintf("%.0f%%", 100*function/json) }
+	for _, c := range comparisons {
+		fn, json := function(c), c.JSON
+		t.Row(fmt.Sprint(c.Steps), fmt.Sprint(fn.InFlight), fmt.Sprintf("%.0f", fn.StepsPerSec), percent(fn.StepsPerSec, json.StepsPerSec),
+			fmt.Sprintf("%.2f", fn.Millis.P50), percent(fn.Millis.P50, json.Millis.P50), percent(fn.NodesCPU, json.NodesCPU), percent(fn.OthersCPU, json.OthersCPU))
+	}
+	_ = t.Flush() // into memory
 }
 
 // maxBenchKeys limits the keys or tasks that are in memory at the same time.
