@@ -93,7 +93,7 @@ func (r *run) runPrinted(ctx context.Context, c resolution, result object) (appl
 	default: // advised has checked that the text has the remedy's execution and call.
 		_, err = r.api.Resolve(ctx, c.request(c.Remedy.Call, result))
 	}
-	if e, ok := errors.AsType[*pawl.Error](err); ok && e.Code == "invalid" && r.read(ctx, c.x.Id) != nil && c.task != nil && c.x.round() != c.round {
+	if e, ok := errors.AsType[*pawl.Error](err); ok && e.Code == "malformed" && r.read(ctx, c.x.Id) != nil && c.task != nil && c.x.round() != c.round {
 		r.logf("`%s`: the new round has no such call: %v", line, err)
 		return false
 	}
