@@ -965,6 +965,9 @@ func NewCommand(n types.Namespace, b command.Body) *command.Command { return com
 // Newest is [command.Newest].
 const Newest = command.Newest
 
+// NewInputsAreMarked is [command.NewInputsAreMarked].
+const NewInputsAreMarked = command.NewInputsAreMarked
+
 // NoBuild is [command.NoBuild].
 const NoBuild = command.NoBuild
 

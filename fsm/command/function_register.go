@@ -27,7 +27,15 @@ type RegisterFunction struct {
 	// the fields are unknown. StateVersion is that of a method's entity, or 0 if it is unknown.
 	InputFields, StateFields string
 	StateVersion             uint32
+	// Alone means that no node had a connected worker for any version of the function. The sender checks that only for new
+	// InputFields, and from NewInputsAreMarked on.
+	Alone bool
 }
+
+// NewInputsAreMarked is the State version from which a classic function records whether its input is newer than its deployment.
+const NewInputsAreMarked = Version20
+
+var featureNewInputs = &Feature{NewInputsAreMarked, "the end of a deployment cannot be recorded until all nodes are upgraded"}
 
 // MaxFieldDeclaration limits InputFields and StateFields, because leases contain them.
 const MaxFieldDeclaration = 4 << 10
@@ -44,6 +52,9 @@ func (c *RegisterFunction) DeclaresTools() bool {
 }
 
 func (c *RegisterFunction) feature() *Feature {
+	if c.Alone {
+		return featureNewInputs
+	}
 	if c.ForwardOnly {
 		return FeatureForwardOnly
 	}
@@ -74,6 +85,7 @@ func (c *RegisterFunction) dataFields(f *store.Codec) {
 	store.Str(f, 300, &c.InputFields)
 	store.Str(f, 301, &c.StateFields)
 	store.Num(f, 302, &c.StateVersion)
+	f.Flag(303, &c.Alone)
 }
 
 func (c *RegisterFunction) optionFields(f *store.Codec) {

@@ -119,6 +119,7 @@ func everyCommand() []*command.Command {
 		&command.Command{Body: withRetries(buildWith("shop/1", "f.v1", "pay"), 1)}, &command.Command{Body: &command.PromoteBuild{Build: "shop/1", Percent: 5, Take: true}},
 		&command.Command{Body: &command.RecordProgram{Program: command.Program{Functions: []string{"f.v1"}, Steps: []string{"a"}, InDomain: true, Polls: true, Worker: "w1"}, Connects: true}},
 		&command.Command{Body: &command.ReturnLease{Task: task, Lease: 5, ByWorker: true}},
+		&command.Command{Body: &command.RegisterFunction{Name: "f", Version: 1, InputFields: `{}`, Alone: true}},
 		&command.Command{Body: &command.RecordBlockedWorker{Worker: "w1", Queues: []command.Queue{"a"}}},
 		&command.Command{Body: &command.DeleteBuild{Build: "shop/1"}}, &command.Command{Body: &command.SetBuildWaker{Build: "shop/1", Waker: command.BuildWaker{Sink: "webhook:shop", Max: 2}}},
 		&command.Command{Body: &command.StartExecution{Name: "f", Build: "shop/1"}},

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/pawlhq/pawl/fsm/command"
+	"github.com/pawlhq/pawl/fsm/internal/build"
 )
 
 // These are arguments of wantOrigins, for a function whose declaration has changed from "a" to "b".
@@ -23,9 +24,14 @@ func newCallerRig(t *testing.T, version command.Version) buildRig {
 	return w
 }
 
+// declareInput starts a worker after all others have stopped.
 func (w buildRig) declareInput(fields string) {
+	w.startWorker(fields, w.a.Since(command.NewInputsAreMarked))
+}
+
+func (w buildRig) startWorker(fields string, alone bool) {
 	w.tick(1)
-	w.must(&command.RegisterFunction{Name: "f", Version: 1, Protocol: 2, InputFields: fields})
+	w.must(&command.RegisterFunction{Name: "f", Version: 1, Protocol: 2, InputFields: fields, Alone: alone})
 }
 
 func (w buildRig) callFrom(workflow string) protocol2Run {
@@ -54,18 +60,38 @@ func TestNewInputKeepsItsDeclarationAfterARollbackAndARestart(t *testing.T) {
 	wantOrigins(w.leaseFrom("f.v1"), newInputOrigins)
 }
 
-func TestRestartOfAnOldWorkerKeepsTheNewestDeclarationCurrent(t *testing.T) {
-	for _, version := range []command.Version{command.Version19, command.Version20} {
-		w := newCallerRig(t, version)
-		w.declareInput(`"b"`)
-		if version == command.Version19 {
+func TestNoInputIsNewWhileWorkersWithOtherCodeMayRun(t *testing.T) {
+	for name, c := range map[string]struct {
+		version command.Version
+		deploy  func(w buildRig)
+	}{
+		"a rolling restart": {command.Newest, func(w buildRig) { w.startWorker(`"b"`, false) }},
+		"an old worker that restarts": {command.Newest, func(w buildRig) {
+			w.declareInput(`"b"`)
+			w.declareInput(`"a"`)
+			w.declareInput(`"b"`)
+		}},
+		"an upgrade of the cluster": {command.Version19, func(w buildRig) {
+			w.declareInput(`"b"`)
 			w.must(&command.RaiseVersion{To: command.Version20})
-		}
-		w.declareInput(`"a"`)
-		wantOrigins(w.callFrom("calls"), `"a","b"],"current":["a","b"`)
-		w.declareInput(`"b"`)
-		wantOrigins(w.callFrom("calls"), newInputOrigins)
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newCallerRig(t, c.version)
+			c.deploy(w)
+			w.tick(build.MaxOverlap - 1)
+			wantOrigins(w.callFrom("calls"), olderInputOrigins)
+			w.tick(1)
+			wantOrigins(w.callFrom("calls"), newInputOrigins)
+		})
 	}
+}
+
+func TestLaterDeploymentDoesNotEndAnOverlapEarly(t *testing.T) {
+	w := newCallerRig(t, command.Newest)
+	w.startWorker(`"b"`, false)
+	w.declareInput(`"c"`)
+	wantOrigins(w.callFrom("calls"), `"c","b","a"`)
 }
 
 func TestAcceptedInputIsNoLongerNew(t *testing.T) {
@@ -96,6 +122,5 @@ func TestRetriedChildKeepsTheAgeOfItsInput(t *testing.T) {
 		}
 		w.tick(60_000)
 		wantOrigins(w.leaseFrom("f.v1"), olderInputOrigins)
-		wantOrigins(w.callFrom("calls"), newInputOrigins)
 	}
 }

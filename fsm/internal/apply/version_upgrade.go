@@ -5,6 +5,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/internal/archive"
+	"github.com/pawlhq/pawl/fsm/internal/build"
 	"github.com/pawlhq/pawl/fsm/internal/deploy"
 	"github.com/pawlhq/pawl/fsm/internal/dispatch"
 	"github.com/pawlhq/pawl/fsm/internal/render"
@@ -41,7 +42,7 @@ func raiseVersion(s *state.State, c *command.RaiseVersion) (command.Result, *com
 		s.KeyHistory = &state.KeyHistory{Upgraded: s.Index}
 	}
 	if s.Version == command.FieldsAreDeclared {
-		s.UndatedFieldsBefore = s.Now
+		s.UndatedFieldsSettled = s.Now + build.MaxOverlap
 	}
 	if s.Version == render.QuotesAreRemoved && c.To >= command.QuotedKeys {
 		dispatch.ChangeKeyHistory(s, func(h *state.KeyHistory) { h.QuotesRecorded = s.Index })

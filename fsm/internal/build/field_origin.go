@@ -17,8 +17,8 @@ import (
 // of these declarations, and records which of them each input was written for. It does not interpret them: the worker
 // compares them with its own, and stalls if a field was renamed. See docs/internals/renamed-fields.md.
 
-// NewInputsAreMarked is the State version from which a classic function records whether its input is newer than its declaration.
-const NewInputsAreMarked = command.Version20
+// MaxOverlap is the time for which workers with different declarations are assumed to run side by side after a change.
+const MaxOverlap types.Millis = 24 * 3_600_000
 
 const (
 	// maxAttemptsRead limits the search for the first attempt of a call.
@@ -36,8 +36,8 @@ const (
 )
 
 // RecordFields adds the declarations of deployed code to their histories. The first entry of a history belongs to the code
-// that receives most new work, so a canary becomes the second.
-func RecordFields(s *state.State, c *command.RegisterFunction, canary bool) {
+// that receives most new work, so a canary becomes the second. overlaps means that workers with other code may take the same tasks.
+func RecordFields(s *state.State, c *command.RegisterFunction, canary, overlaps bool) {
 	d, ok := LookupDefinition(s, c.Name, c.Version)
 	if ok && c.InputFields != "" {
 		history := d.InputFields
@@ -46,8 +46,12 @@ func RecordFields(s *state.State, c *command.RegisterFunction, canary bool) {
 		}
 		if history = withDeclaration(history, c.InputFields, canary, maxInputHistory); !slices.Equal(history, d.InputFields) {
 			d = s.Definitions.Mut(d)
-			if s.Since(NewInputsAreMarked) {
-				d.InputFieldsChanged, d.NewestInputFields = s.Now, newestFields(d, c.InputFields)
+			if s.Since(command.NewInputsAreMarked) {
+				settled := s.Now
+				if overlaps && len(history) > 1 {
+					settled += MaxOverlap
+				}
+				d.InputFieldsSettled = max(settled, fieldsSettled(s, d))
 			}
 			d.InputFields = history
 		}
@@ -58,12 +62,20 @@ func RecordFields(s *state.State, c *command.RegisterFunction, canary bool) {
 	}
 }
 
-// newestFields returns the value of Definition.NewestInputFields after a worker has registered a declaration.
-func newestFields(d *state.Definition, registered string) uint32 {
-	if slices.Contains(d.InputFields, registered) {
-		return cmp.Or(d.NewestInputFields, hashFields(d.InputFields[0]))
+// fieldsSettled returns the time from which every worker is assumed to have the current declaration.
+func fieldsSettled(s *state.State, d *state.Definition) types.Millis {
+	return cmp.Or(d.InputFieldsSettled, s.UndatedFieldsSettled)
+}
+
+// DeclaresNewFields reports whether a registration has an input declaration that its function has not had before. An earlier
+// one may come from an old worker that restarts during a deployment.
+func DeclaresNewFields(s *state.State, c *command.RegisterFunction) bool {
+	d, ok := LookupDefinition(s, c.Name, c.Version)
+	if !ok { // The new version inherits the declarations of another one.
+		_, ok = LookupDefinition(s, c.Name, 0)
+		return ok && c.InputFields != ""
 	}
-	return hashFields(registered)
+	return c.InputFields != "" && !slices.Contains(d.InputFields, c.InputFields)
 }
 
 func previousInputFields(s *state.State, d *state.Definition) []string {
@@ -113,7 +125,7 @@ func RecordInputOrigins(s *state.State, c *state.Change) {
 		// A worker without a build, another application or a schedule may be older than any number of deployments.
 		origins = d.InputFields
 		if len(origins) > 1 && isNewInput(s, c, d) {
-			e.Function.CurrentOrigins = currentOrigins(s, e, d)
+			e.Function.CurrentOrigins = hashAll(currentFields(s, e, d))
 		}
 	} else if len(d.InputFields) > 1 && DeclaresForwardOnly(s, e) { // The client may be outdated, or newer than a rollback.
 		origins = d.InputFields[:min(len(d.InputFields), maxClientOrigins)]
@@ -136,20 +148,10 @@ func currentFields(s *state.State, e *state.Execution, d *state.Definition) []st
 	return d.InputFields[:1]
 }
 
-// currentOrigins returns the hashes of the current declarations and of the newest one. An old worker that restarts during a
-// deployment looks like a rollback, so it must not fail an input that was written for the new workers.
-func currentOrigins(s *state.State, e *state.Execution, d *state.Definition) []uint32 {
-	hashes := hashAll(currentFields(s, e, d))
-	if d.NewestInputFields != 0 && !slices.Contains(hashes, d.NewestInputFields) {
-		hashes = append(hashes, d.NewestInputFields)
-	}
-	return hashes
-}
-
-// isNewInput reports whether a calling execution first stored an input after the last change of the declarations.
+// isNewInput reports whether a calling execution first stored an input after the last deployment had ended.
 // Rounds, schedules and compensations pass on data that was stored earlier, so their inputs are never new.
 func isNewInput(s *state.State, c *state.Change, d *state.Definition) bool {
-	if !s.Since(NewInputsAreMarked) || c.Op == state.OpContinue || isScheduled(c.E) {
+	if !s.Since(command.NewInputsAreMarked) || c.Op == state.OpContinue || isScheduled(c.E) {
 		return false
 	}
 	call := c.E.Parent
@@ -157,7 +159,7 @@ func isNewInput(s *state.State, c *state.Change, d *state.Definition) bool {
 		call = types.TaskID{Exec: c.Start.Caller.ID, Serial: c.Start.CallerTask}
 	}
 	t, ok := s.Tasks.Get(call)
-	return ok && !s.ExecOf(t).IsCompensation(t) && firstScheduled(s, t) >= cmp.Or(d.InputFieldsChanged, s.UndatedFieldsBefore)
+	return ok && !s.ExecOf(t).IsCompensation(t) && firstScheduled(s, t) >= fieldsSettled(s, d)
 }
 
 // firstScheduled returns the time of the first attempt of a task. An operator's retry resets Task.FirstScheduled, but

@@ -58,7 +58,7 @@ func recordPromotedFields(s *state.State, c *command.PromoteBuild) {
 	}
 	functions := build.CodeOf(s, c.Build).Functions
 	for i := range slices.Backward(functions) { // The lower versions of a function come first.
-		build.RecordFields(s, &functions[i].RegisterFunction, c.Percent < command.FullShare)
+		build.RecordFields(s, &functions[i].RegisterFunction, c.Percent < command.FullShare, false) // Each build has its own queues.
 	}
 }
 
@@ -71,6 +71,6 @@ func recordPlainFields(s *state.State, c *command.RegisterFunction) {
 	}
 	build.RecordStateVersion(s, "", c)
 	if s.ManagingBuild(c.Name) == "" {
-		build.RecordFields(s, c, false)
+		build.RecordFields(s, c, false, !c.Alone || !build.DeclaresNewFields(s, c))
 	}
 }

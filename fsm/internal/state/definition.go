@@ -31,10 +31,9 @@ type Definition struct {
 	Declared    *command.FunctionSettings
 	AddedMasks  []string
 	InputFields []string // never changed in place; see build.RecordFields
-	// InputFieldsChanged is the time of the last change of InputFields, or 0 if that preceded build.NewInputsAreMarked.
-	InputFieldsChanged types.Millis
-	// NewestInputFields is the hash of the declaration that was added to InputFields last. It is set with InputFieldsChanged.
-	NewestInputFields uint32
+	// InputFieldsSettled is the time from which every worker is assumed to have the first of InputFields. It is 0 if their last
+	// change preceded command.NewInputsAreMarked.
+	InputFieldsSettled types.Millis
 }
 
 // DefinitionKey identifies one version of a definition or a schema.
@@ -66,8 +65,7 @@ func (d *Definition) Fields(f *store.Codec) {
 	store.Optional(f, 210, &d.Declared, (*command.FunctionSettings).Fields)
 	store.Each(f, 211, &d.AddedMasks, store.Str)
 	store.Each(f, 300, &d.InputFields, store.Str)
-	store.Signed(f, 301, &d.InputFieldsChanged)
-	store.Num(f, 302, &d.NewestInputFields)
+	store.Signed(f, 301, &d.InputFieldsSettled)
 }
 
 // ToolDiffers reports whether a declaration would change the tool of a version.

@@ -49,9 +49,8 @@ type Scalars struct {
 	NextRequest uint64
 	// NoExpiryBefore protects leases that nobody could extend during an outage before dispatch.GraceIsBounded.
 	NoExpiryBefore types.Millis
-	// UndatedFieldsBefore is the time of the upgrade from State version 19, or 0. That version stored field declarations
-	// without their time.
-	UndatedFieldsBefore types.Millis
+	// UndatedFieldsSettled replaces Definition.InputFieldsSettled for the declarations of State version 19, which have no time.
+	UndatedFieldsSettled types.Millis
 	// Raised is the entry that raised State from version 1, 0 when it has never been at that.
 	Raised   uint64
 	Stay     types.Millis // command.SetStay; 0: as long as is usual
@@ -117,7 +116,7 @@ func ScalarFields(f *store.Codec, s *Scalars, n *NamespaceScalars) {
 	store.Signed(f, 131, &n.TimeLimitsHeldUntil)
 	store.Str(f, 132, &n.DeletedQueues)
 	store.Num(f, 133, &n.LastArchived)
-	store.Signed(f, 140, &s.UndatedFieldsBefore)
+	store.Signed(f, 140, &s.UndatedFieldsSettled)
 }
 
 // scratch is what one entry needs while it is applied. It is empty between entries.

@@ -3,6 +3,7 @@ package view
 import (
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/internal/build"
 	"github.com/pawlhq/pawl/fsm/internal/deploy"
 	"github.com/pawlhq/pawl/fsm/internal/trigger"
 )
@@ -68,4 +69,11 @@ func (v View) PlanTriggers(c *command.SetTriggers) (plan trigger.TriggerPlan) {
 //go:noinline
 func (v View) Triggers(function string) (list []trigger.TriggerInfo) {
 	return trigger.Declarations(StateOf(v), function)
+}
+
+// DeclaresNewFields reports whether a registration changes the input declaration of a function to one that it has not had before.
+//
+//go:noinline
+func (v View) DeclaresNewFields(c *command.RegisterFunction) bool {
+	return build.DeclaresNewFields(StateOf(v), c)
 }

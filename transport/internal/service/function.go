@@ -26,6 +26,7 @@ func (f *functions) Register(ctx context.Context, req *apiv1.RegisterFunctionReq
 	if register.Domain, err = f.commandDomain(ctx, req.Domain); err != nil {
 		return nil, wire.ChangeError(err)
 	}
+	register.Alone = f.registersAlone(ctx, register)
 	out, err := f.node.Change(ctx, "", register)
 	if err != nil {
 		return nil, err

@@ -3,9 +3,13 @@ package service
 import (
 	"context"
 	"encoding/json"
+	"slices"
+	"strings"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/def"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/transport/internal/node"
 )
 
 // maxBuildFieldBytes limits the field declarations in one registration of a build, so that they cannot make the command too large.
@@ -30,6 +34,22 @@ func (f *functions) declareFields(ctx context.Context, req *apiv1.RegisterFuncti
 		c.StateFields, c.StateVersion = usable(req.StateFields), req.StateVersion
 	}
 	return nil
+}
+
+// registersAlone returns the value of fsm.RegisterFunction.Alone. It asks the other nodes only when a classic function changes.
+func (f *functions) registersAlone(ctx context.Context, c *fsm.RegisterFunction) bool {
+	v, _ := f.node.Gate.Stale(ctx)
+	if c.ForwardOnly || v.Index() == 0 || v.Version() < fsm.NewInputsAreMarked || !v.DeclaresNewFields(c) {
+		return false
+	}
+	isOwnQueue := func(q fsm.Queue) bool {
+		name, _, ok := def.ParseFunctionQueue(string(q))
+		return ok && (name == c.Name || strings.HasSuffix(name, ":"+c.Name))
+	}
+	workers, unreached := f.node.Deps.Overview.Workers(ctx)
+	return len(unreached) == 0 && !slices.ContainsFunc(workers, func(w node.Worker) bool {
+		return w.Namespace == v.Namespace() && slices.ContainsFunc(w.Queues, isOwnQueue)
+	})
 }
 
 // limitFields removes the field declarations that exceed maxBuildFieldBytes, and returns the names of their functions.

@@ -158,6 +158,26 @@ def test_a_new_input_survives_the_restart_of_an_old_worker(client: pawl.Client, 
     assert_stalls_until(client, address, old, new)
 
 
+def test_an_input_for_the_old_workers_survives_a_rolling_restart(client: pawl.Client, address: str) -> None:
+    with pawl.Worker(old := book(in_euros), client=client):
+        client.start(old, 1).result(60)
+        with pawl.Worker(book(in_any_currency), client=client):
+            for _ in range(10):
+                call_book(client)
+                assert finished(address, "nightly") == "COMPLETED"
+
+
+def finished(address: str, definition: str) -> str:
+    """Waits until the newest execution of a definition has finished, even if it stalls meanwhile."""
+
+    def read() -> str:
+        executions = json.loads(cli(address, "execution", "list", "-o", "json").stdout)["executions"]
+        status = next(e["status"] for e in executions if e["definition"] == definition)
+        return "" if status == "RUNNING" else status
+
+    return eventually(read)
+
+
 def test_a_new_call_never_gets_the_default_of_a_renamed_field(client: pawl.Client, address: str) -> None:
     def renamed(price: int = 900, currency: str = "EUR") -> str:
         return f"{price} {currency}"
