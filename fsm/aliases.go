@@ -2569,6 +2569,9 @@ const MaxPolicyKeys = view.MaxPolicyKeys
 // MaxPreviewed is [view.MaxPreviewed].
 const MaxPreviewed = view.MaxPreviewed
 
+// MayNeedKeyLookup is [view.MayNeedKeyLookup].
+func MayNeedKeyLookup(b command.Body) bool { return view.MayNeedKeyLookup(b) }
+
 // MaxSearch is [view.MaxSearch].
 const MaxSearch = view.MaxSearch
 

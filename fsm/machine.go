@@ -35,6 +35,8 @@ type Machine interface {
 	Digest() Digest
 	// TracingStatus returns the tracing settings and the span counters.
 	TracingStatus() TracingStatus
+	// NamespacesWithSecrets returns the namespaces for which View.HasSecrets is true, in ascending order. The slice never changes.
+	NamespacesWithSecrets() []Namespace
 	// Verify checks the invariants, and returns the first violation.
 	Verify(l Level) error
 	// Pack compacts or spills some idle data, and reports whether more is left.
@@ -103,6 +105,9 @@ func (m *State) Digest() Digest { return m.s.Digest() }
 
 // TracingStatus implements Machine.
 func (m *State) TracingStatus() TracingStatus { return stream.TracingStatusOf(m.s) }
+
+// NamespacesWithSecrets implements Machine.
+func (m *State) NamespacesWithSecrets() []Namespace { return m.s.WithSecrets }
 
 // Verify implements Machine.
 func (m *State) Verify(l Level) error { return verify.State(m.s, l) }

@@ -35,13 +35,19 @@ func keepOldSecret(s *state.State, name, next string) {
 
 // ExpireOldSecrets deletes the oldest values until the rest are within OldSecretRetention and MaxOldSecrets.
 func ExpireOldSecrets(s *state.State) {
-	for s.OldSecrets.Len() > 0 {
-		n, x, _ := s.OldSecrets.Min()
-		if s.OldSecrets.Len() <= MaxOldSecrets && s.Now < x.At+OldSecretRetention {
-			return
-		}
+	for OldSecretExpiresBy(s.NamespaceData, s.Now) {
+		n, _, _ := s.OldSecrets.Min()
 		s.OldSecrets.Drop(n)
 	}
+}
+
+// OldSecretExpiresBy reports whether ExpireOldSecrets would delete a row of a namespace at a time.
+func OldSecretExpiresBy(x *state.NamespaceData, at types.Millis) bool {
+	if x.OldSecrets.Len() == 0 {
+		return false
+	}
+	_, oldest, _ := x.OldSecrets.Min()
+	return x.OldSecrets.Len() > MaxOldSecrets || at >= oldest.At+OldSecretRetention
 }
 
 // OldSecretValues returns the encrypted values of a secret that were replaced after the first lease of an attempt.

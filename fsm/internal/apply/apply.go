@@ -45,7 +45,8 @@ func Begin(s *state.State, index uint64, e *command.Entry) {
 	s.Scratch.Left, s.Scratch.Produced, s.Scratch.ExtraRows = state.MaxEntrySteps, 0, 0
 	s.Scratch.PlanRows = 0
 	s.Scratch.Answers.At, s.Scratch.Answers.Index = s.Now, index
-	for range s.EnterEach {
+	activateNamespaces(s, e)
+	for range s.EnterActive {
 		s.Begin()
 		recordPolls(s, e)
 	}
@@ -62,7 +63,7 @@ func Begin(s *state.State, index uint64, e *command.Entry) {
 	s.Scratch.Answers.Counter, s.Scratch.Answers.Ordinal = o.Counter, o.Ordinal
 	expireRequests(s, len(e.Commands))
 	expireUploads(s)
-	for range s.EnterEach {
+	for range s.EnterActive {
 		admin.ExpireOldSecrets(s)
 		deploy.ScheduleBuildCollection(s)
 		deploy.CollectPrograms(s)
@@ -89,7 +90,7 @@ func recordPolls(s *state.State, e *command.Entry) {
 // Run is the second phase of Entry. In this order, it fires the due timers, applies the commands, runs the agenda,
 // archives finished executions, and leases ready tasks to the entry's free worker slots.
 func Run(s *state.State, e *command.Entry) {
-	for range s.EnterEach {
+	for range s.EnterActive {
 		fireDue(s)
 	}
 	for _, c := range e.Commands {
@@ -104,12 +105,12 @@ func Run(s *state.State, e *command.Entry) {
 	s.Enter(types.DefaultNamespace)
 	s.Out.Spent = state.MaxEntrySteps - s.Scratch.Left
 	before := s.Scratch.Work
-	for range s.EnterEach {
+	for range s.EnterActive {
 		RunAgenda(s)
 	}
 	s.Out.Worked = int(min(e.Work, command.MaxWork)) - s.Scratch.Work
 	spent := s.Out.Spent + before - s.Scratch.Work
-	for range s.EnterEach {
+	for range s.EnterActive {
 		archive.EvictDue(s, spent)
 		leaseTasks(s, e.Offers)
 		for _, i := range s.Scratch.Soon { // a probe can make waiting tasks fail
@@ -185,12 +186,13 @@ func Finish(s *state.State) *state.Applied {
 	s.Enter(types.DefaultNamespace)
 	out.Produced = s.Scratch.Produced
 	keepAnswers(s)
-	for range s.EnterEach {
+	for range s.EnterActive {
 		reportQueues(s, out)
 		trigger.RecordNotices(s)
 		verify.NoteTouched(s)
 		dropOpen(s)
 		build.UnindexDeletedQueues(s)
+		s.NoteSecrets()
 		s.Settle()
 		s.TouchedQueues, s.TouchedLimits = s.TouchedQueues[:0], s.TouchedLimits[:0]
 	}
@@ -198,6 +200,7 @@ func Finish(s *state.State) *state.Applied {
 		s.SyncNamespaces(configureNamespace)
 	}
 	archive.AttachViews(s, out.Left)
+	reviewIdleNamespaces(s)
 	if out.NextDue = NextDue(s); out.NextDue != 0 {
 		out.DueHints = DueHints(s)
 	}

@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"iter"
-	"slices"
 
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/internal/dispatch"
@@ -26,6 +25,9 @@ func enterNamespaceOf(s *state.State, c *command.Command) *command.Rejection {
 			return state.NotFound("the namespace has been deleted")
 		}
 		return nil
+	}
+	if c.Malformed == nil && len(s.AllNamespaces()) > 1 && command.DeclarationOf(c.Body).Reach != command.InNamespace {
+		s.ActivateAll()
 	}
 	s.Enter(types.DefaultNamespace)
 	return nil
@@ -116,7 +118,7 @@ func returnOrphanedOffers(s *state.State, offers []command.Offer) {
 	}
 	for _, o := range offers {
 		n, _ := types.Unscope(o.Queue)
-		if !slices.ContainsFunc(s.AllNamespaces(), func(x *state.NamespaceData) bool { return x.Namespace == n }) {
+		if !s.HasNamespace(n) {
 			s.Out.Unused = append(s.Out.Unused, o)
 		}
 	}
@@ -138,13 +140,7 @@ func ScopedPermits(s *state.State, name string) command.LimitFree {
 
 // DueHints returns the scoped queues of the delayed tasks that come due next.
 func DueHints(s *state.State) []command.Queue {
-	var first *state.NamespaceData
-	var earliest types.Millis
-	for _, x := range s.AllNamespaces() {
-		if k, _, armed := x.Due.Min(); armed && (first == nil || k.At < earliest) {
-			first, earliest = x, k.At
-		}
-	}
+	first, _ := nextAmongAll(s, nextTimerOf)
 	if first == nil {
 		return nil
 	}
@@ -153,7 +149,12 @@ func DueHints(s *state.State) []command.Queue {
 
 // HasAgenda reports whether any namespace has background work.
 func HasAgenda(s *state.State) bool {
-	return slices.ContainsFunc(s.AllNamespaces(), func(x *state.NamespaceData) bool { return x.Agenda.Len() > 0 })
+	for x := range s.ActiveNamespaces {
+		if x.Agenda.Len() > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // loadNamespaces loads the rows of state.TableOfNamespaces. Each run of rows with the same wrapper and table number is one table.

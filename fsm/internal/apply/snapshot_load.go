@@ -27,6 +27,7 @@ func LoadState(tables iter.Seq2[store.TableID, iter.Seq[[]byte]], want store.Dig
 			return nil, err
 		}
 		deriveLookups(s)
+		s.NoteSecrets()
 	}
 	deriveRequestIndex(s)
 	if s.Digest() != want {

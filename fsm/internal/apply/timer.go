@@ -75,14 +75,11 @@ func quarantineTimer(s *state.State, k state.DueKey, o state.Owner) {
 }
 
 // NextDue returns the time at which the next timer fires or the next execution is archived, or 0 if neither is pending.
-func NextDue(s *state.State) (next types.Millis) {
-	for _, x := range s.AllNamespaces() {
-		k, _, _ := x.Due.Min()
-		for _, at := range [...]types.Millis{k.At, archive.NextEvictionTimeOf(s, x)} {
-			if at != 0 && (next == 0 || at < next) {
-				next = at
-			}
-		}
+func NextDue(s *state.State) types.Millis {
+	_, timer := nextAmongAll(s, nextTimerOf)
+	_, eviction := nextAmongAll(s, archive.NextEvictionTimeOf)
+	if timer == 0 || eviction == 0 {
+		return max(timer, eviction)
 	}
-	return next
+	return min(timer, eviction)
 }

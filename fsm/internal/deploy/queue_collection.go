@@ -19,6 +19,8 @@ import (
 const (
 	// queueCollectionInterval is long, because a collection that has a candidate reads all tasks.
 	queueCollectionInterval = 24 * collectionInterval
+	// This fails to compile if an interval could begin while a namespace is idle.
+	_ = -uint(collectionInterval % state.IdleReviewInterval)
 	// tasksMarkedPerUnit is lower than state.TasksReadPerUnit, because idle tasks may be on disk.
 	tasksMarkedPerUnit = 4
 )

@@ -17,6 +17,9 @@ import (
 // worker of a function has left.
 const successorInterval types.Millis = state.ActiveFor / 2
 
+// This fails to compile if an interval could begin while a namespace is idle.
+const _ = -uint(successorInterval % state.IdleReviewInterval)
+
 // CheckSuccessors calls UpdateSuccessors in the first entry of each interval.
 func CheckSuccessors(s *state.State) {
 	if s.Programs.Len() > 1 && s.Now/successorInterval != (s.Now-s.Scratch.Elapsed)/successorInterval {

@@ -25,9 +25,11 @@ const GraceIsBounded = command.Version18
 
 // ApplyOutage records the outage or the election that an entry reports. term is nil unless the entry begins a term.
 func ApplyOutage(s *state.State, o command.Outage, term *command.BeginTerm) {
-	for range s.EnterEach {
-		if term != nil && s.TimeLimitsHeldUntil == heldUntilFirstTerm {
-			beginCatchUp(s)
+	if term != nil {
+		for range s.EnterEach {
+			if s.TimeLimitsHeldUntil == heldUntilFirstTerm {
+				beginCatchUp(s)
+			}
 		}
 	}
 	switch {

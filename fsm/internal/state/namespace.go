@@ -130,40 +130,41 @@ func (s *State) SyncNamespaces(configure func(*State)) {
 		next = append(next, s.NamespaceData)
 	}
 	s.NamespaceData, s.namespaces = root, next
+	s.ActivateAll()
 }
 
+func (s *State) position(n types.Namespace) (int, bool) {
+	return slices.BinarySearchFunc(s.namespaces, n, func(x *NamespaceData, n types.Namespace) int { return cmp.Compare(x.Namespace, n) })
+}
+
+// HasNamespace reports whether a namespace has tables.
+func (s *State) HasNamespace(n types.Namespace) bool { return s.find(n) != nil }
+
 func (s *State) find(n types.Namespace) *NamespaceData {
-	i, found := slices.BinarySearchFunc(s.namespaces, n, func(x *NamespaceData, n types.Namespace) int { return cmp.Compare(x.Namespace, n) })
+	i, found := s.position(n)
 	if !found {
 		return nil
 	}
 	return s.namespaces[i]
 }
 
-// Enter makes a namespace the current one, and reports whether it has tables. No savepoint may be open. Between entries,
-// State is in the default namespace.
+// Enter activates a namespace, makes it the current one, and reports whether it has tables. No savepoint may be open.
+// Between entries, State is in the default namespace.
 func (s *State) Enter(n types.Namespace) bool {
 	if n == s.Namespace {
 		return true
 	}
+	s.Activate(n)
 	x := s.find(n)
 	s.NamespaceData = cmp.Or(x, s.NamespaceData)
 	return x != nil
 }
 
-// EnterEach enters and yields every namespace that may be changed, and then returns to the current one. The first one
-// changes with each entry, so that none is always last when the work budget runs out.
+// EnterEach activates, enters and yields every namespace that may be changed, and then returns to the current one. The
+// first one changes with each entry, so that none is always last when the work budget runs out.
 func (s *State) EnterEach(yield func(types.Namespace) bool) {
-	current, n := s.NamespaceData, len(s.namespaces)
-	for i := range n {
-		if n > 1 {
-			s.NamespaceData = s.namespaces[(s.Index+uint64(i))%uint64(n)]
-		}
-		if !s.isView && !yield(s.Namespace) {
-			break
-		}
-	}
-	s.NamespaceData = current
+	s.ActivateAll()
+	s.EnterActive(yield)
 }
 
 // AllNamespaces returns the data of every namespace, ordered by number. A savepoint covers only the current one.
@@ -298,6 +299,22 @@ func (s *State) Digest() store.Digest {
 		sum = sum.Add(store.HashRow(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(wrapper(x.Namespace), own.Hi), own.Lo)))
 	}
 	return sum
+}
+
+// HasSecrets reports whether a namespace has a current or an earlier secret, or a key for references to one.
+func (x *NamespaceData) HasSecrets() bool {
+	return x.Secrets.Len()+x.OldSecrets.Len()+x.ReferenceKeys.Len() > 0
+}
+
+// NoteSecrets updates WithSecrets for the current namespace.
+func (s *State) NoteSecrets() {
+	switch i, listed := slices.BinarySearch(s.WithSecrets, s.Namespace); {
+	case s.HasSecrets() == listed:
+	case listed:
+		s.WithSecrets = slices.Concat(s.WithSecrets[:i], s.WithSecrets[i+1:])
+	default:
+		s.WithSecrets = slices.Concat(s.WithSecrets[:i], []types.Namespace{s.Namespace}, s.WithSecrets[i:])
+	}
 }
 
 // OpenExecutions returns the number of executions in the current namespace that have not ended.

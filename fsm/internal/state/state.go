@@ -28,6 +28,9 @@ type State struct {
 	// Derived look-ups, like those of NamespaceData.
 	RequestIDs RequestIndex
 	CallPlans  map[CallPlanKey]*def.Plan
+	Idle       IdleNamespaces
+	// WithSecrets lists the namespaces for which HasSecrets was true after the last entry. It is never changed in place.
+	WithSecrets []types.Namespace
 
 	Out     *Applied
 	Scratch scratch

@@ -84,13 +84,19 @@ func PayloadAsJSON(b []byte) []byte {
 // of an entry and outside any savepoint, because a rollback cannot restore State.PublishedIDs.
 func ExpireMessages(s *state.State, commands int) {
 	for range 2*commands + state.ExpireSpare {
-		n, m, ok := s.Published.Min()
-		if !ok || m.At > s.Now-keepPublished && s.Published.Len() <= maxPublished {
+		if !MessageExpiresBy(s.NamespaceData, s.Now) {
 			return
 		}
+		n, m, _ := s.Published.Min()
 		s.Published.Drop(n)
 		if name := MessageDigest(m.Event, m.ID); s.PublishedIDs[name] == n {
 			delete(s.PublishedIDs, name)
 		}
 	}
+}
+
+// MessageExpiresBy reports whether ExpireMessages would delete a row of a namespace at a time.
+func MessageExpiresBy(x *state.NamespaceData, at types.Millis) bool {
+	_, oldest, ok := x.Published.Min()
+	return ok && (oldest.At <= at-keepPublished || x.Published.Len() > maxPublished)
 }

@@ -97,9 +97,24 @@ func newestArchived(past Past, key state.StartKey) (newest types.ExecID, wasQuot
 	}
 }
 
+// MayNeedKeyLookup reports whether KeyToLookUp returns a key for a command in any View.
+func MayNeedKeyLookup(b command.Body) bool {
+	switch c := b.(type) {
+	case *command.StartExecution:
+		return c.Key != ""
+	case *command.RunSchedule:
+		return true
+	}
+	ids, _ := command.Reopens(b)
+	return len(ids) == 1
+}
+
 // KeyToLookUp returns the idempotency key that a command needs evidence for as of the View; see
 // KeyEvidence. It returns false if the outcome of the command does not depend on the archive.
 func (v View) KeyToLookUp(b command.Body) (state.StartKey, bool) {
+	if !MayNeedKeyLookup(b) {
+		return state.StartKey{}, false
+	}
 	s := StateOf(v)
 	if key, ok := flow.ReleasedKeyOf(s, b); ok {
 		return state.StartKey{Definition: key.Name, Key: key.Key}, s.LastLeft != 0

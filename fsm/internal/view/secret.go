@@ -78,10 +78,7 @@ func (v View) InternalSecrets() iter.Seq2[string, string] {
 // HasSecrets reports whether any worker may hold the value of a secret.
 //
 //go:noinline
-func (v View) HasSecrets() bool {
-	s := StateOf(v)
-	return s.Secrets.Len()+s.OldSecrets.Len()+s.ReferenceKeys.Len() > 0
-}
+func (v View) HasSecrets() bool { return StateOf(v).HasSecrets() }
 
 // DecryptCalls resolves the encrypted references in a page that was read for a replay. The page must not be stored.
 func (v View) DecryptCalls(page *CallPage, open func(name, sealed string) (string, error)) (err error) {
