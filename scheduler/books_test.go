@@ -503,3 +503,26 @@ func TestWorkTakesHalfOfTheTimeOnAnyMachine(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAnEarlierTickWakesThePacer(t *testing.T) {
+	for name, c := range map[string]struct {
+		applied fsm.Applied
+		wakes   bool
+	}{
+		"the same timer":   {fsm.Applied{NextDue: 40_000}, false},
+		"a later timer":    {fsm.Applied{NextDue: 41_000}, false},
+		"no timer":         {fsm.Applied{}, false},
+		"an earlier timer": {fsm.Applied{NextDue: 30_000}, true},
+		"background work":  {fsm.Applied{NextDue: 40_000, More: true}, true},
+		"a ready task":     {fsm.Applied{NextDue: 40_000, Ready: []fsm.QueueReady{{Queue: "a", Type: "a", Ready: 1}}}, true},
+	} {
+		b, now := leadingBooks(), time.Unix(1, 0)
+		b.register(1, self, set(1, streamOf(1, "a", 1)))
+		b.observe(1, &fsm.Applied{NextDue: 40_000})
+		b.pace(10_000, now)
+		b.observe(2, &c.applied)
+		if got := b.sleepsTooLong(10_005, now.Add(5*time.Millisecond)); got != c.wakes {
+			t.Errorf("%s: got %t, want %t", name, got, c.wakes)
+		}
+	}
+}
