@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"slices"
+
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
 )
@@ -45,5 +47,20 @@ func (r *Replica) noteAccess(applied *fsm.Applied) {
 	r.accessChanged = r.accessChanged || applied.AccessChanged
 	if r.accessChanged && len(applied.Grants)+len(applied.Ends) > 0 {
 		r.publishChangedAccess()
+	}
+}
+
+// MayHaveSecrets returns false if this node has applied an entry, and the namespace has no secrets as of that entry. It
+// takes no View.
+func (r *Replica) MayHaveSecrets(n fsm.Namespace) bool {
+	list := r.withSecrets.Load()
+	return list == nil || slices.Contains(*list, n)
+}
+
+// publishSecrets runs on Raft's goroutine, before any View or reader of the journal can see the last entry.
+func (r *Replica) publishSecrets() {
+	list := r.state.NamespacesWithSecrets()
+	if old := r.withSecrets.Load(); r.state.Index() > 0 && (old == nil || !slices.Equal(*old, list)) {
+		r.withSecrets.Store(new(list))
 	}
 }

@@ -74,3 +74,26 @@ func TestAccessChangeIsPublishedBeforeLaterResultsReachTheJournal(t *testing.T) 
 		t.Errorf("the journal has %d results under the rules %+v, want one under the enforced rules", len(last.applied.Ends), rules.Settings)
 	}
 }
+
+func TestReplicaPublishesWhichNamespacesHaveSecrets(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		defer c.stopAll()
+		n := c.settled()
+		if n.p.Replica.MayHaveSecrets(fsm.DefaultNamespace) {
+			t.Error("a new cluster may have secrets")
+		}
+		if out, err := n.p.Proposer.Propose(t.Context(), &fsm.Command{Body: &fsm.PutSecret{Name: "key", Value: "encrypted"}}); err != nil || out.Result.Rejection != nil {
+			t.Fatal(err, out.Result.Rejection)
+		}
+		for _, when := range []string{"after the entry", "after a restart from a snapshot"} {
+			if r := n.p.Replica; !r.MayHaveSecrets(fsm.DefaultNamespace) || r.MayHaveSecrets(fsm.DefaultNamespace+9) {
+				t.Errorf("%s: want secrets only in the default namespace", when)
+			}
+			c.snapshots()
+			n.stop()
+			n.restart()
+			c.leader()
+		}
+	})
+}

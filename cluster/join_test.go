@@ -134,15 +134,10 @@ func TestClusterGrowsToFiveAndShrinksToOne(t *testing.T) {
 		c.agree()
 		for len(c.nodes) > 1 { // the leader is removed too
 			n := c.nodes[0]
-			if _, _, err := c.leader().p.Members.Change(context.Background(), &fsm.ChangeMember{ID: n.p.Node, Role: fsm.Removed}, false); err != nil {
-				t.Fatal(err)
-			}
-			c.until(20*time.Second, "exit of "+n.name, func() bool { c.mu.Lock(); defer c.mu.Unlock(); return len(n.exits) > 0 })
+			c.remove(n)
 			if why := n.ended(); !strings.HasPrefix(why, "66 ") || !strings.Contains(why, "removed") {
 				t.Errorf("%s ended with %s", n.name, why)
 			}
-			c.leave(n)
-			n.stop()
 		}
 		c.untilVoting("n4")
 		if v, err := read(c.nodes[0], time.Second); err != nil || !has(v, "alone") {

@@ -75,7 +75,7 @@ func TestReplayReadsAheadOnlyWithinItsBudget(t *testing.T) {
 			t.Fatal(err)
 		}
 		index, r, read := out.Position.Index, new(Replica), make(chan error, 1)
-		logs := &replayLog{tap: &tap{Log: c.leader().p.stores.log}, replica: r, last: index, budget: 15_000}
+		logs := &replayLog{tap: &tap{ParallelLog: c.leader().p.stores.raftLog}, replica: r, last: index, budget: 15_000}
 		r.applying.Store(index - 2)
 		go func() { read <- logs.GetLog(index, new(raft.Log)) }()
 		if synctest.Wait(); len(read) != 0 {

@@ -35,7 +35,11 @@ func Start(ctx context.Context, p *Parts, h Host) (stopped <-chan struct{}) {
 		return p.closing // Close was called first
 	}
 	p.Proposer.stamper, p.Leadership.host = h.Stamper, h.Leader
-	p.Slots.host, p.Slots.local = h.SlotHost, h.Deliver
+	p.Slots.host = h.SlotHost
+	p.Slots.local = func(l fsm.Leased) {
+		p.Replica.delay.hasten() // A built-in worker has no request that observes the Replica.
+		h.Deliver(l)
+	}
 	p.Net.HandleInline(peer.Propose, p.commits.noting(p.exchange.receive))
 	p.Net.HandleInline(peer.Confirm, p.Reads.serveConfirm)
 	p.Net.HandleInline(peer.Leader, p.Leadership.heard)
@@ -253,6 +257,9 @@ func (p *Parts) release() error {
 	var kept error
 	if p.Archive != nil {
 		kept = p.Archive.Store().Close()
+	}
+	if p.stores.raftLog != nil {
+		p.stores.raftLog.Stop()
 	}
 	if p.stores.log != nil {
 		errs = append(errs, p.stores.log.Close())
