@@ -241,6 +241,7 @@ func TestProposerShutdownLeavesFateOpen(t *testing.T) {
 		f := r.raft.take(t, 1)[0]
 		r.store(f)
 		f.err <- raft.ErrRaftShutdown
+		time.Sleep(watchFutureAfter)
 		synctest.Wait()
 		if !errors.Is(res.err, fsm.ErrUnknown) {
 			t.Fatalf("got %v", res.err)

@@ -75,3 +75,27 @@ func TestJournalKeepsWhatAReaderHasNotSeenAndLittleElse(t *testing.T) {
 		t.Errorf("readers that have stopped: got %v, and %d of them hold %d bytes", err, len(j.cursors), j.size)
 	}
 }
+
+func TestSelectionHasOnlyTheWantedEntriesAndIsResetWithItsJournal(t *testing.T) {
+	j := New(0, 0)
+	j.Add(fsm.Batch{Index: 1, Applied: &fsm.Applied{More: true}}, 1)
+	selected := j.Select(func(a *fsm.Applied) bool { return a.More })
+	reader := selected.Now()
+	_, _, wake, _ := reader.look()
+	for index := uint64(2); index < 2*selectionEntries; index++ {
+		j.Add(fsm.Batch{Index: index, Applied: &fsm.Applied{}}, 1)
+	}
+	select {
+	case <-wake:
+		t.Error("an unwanted entry has woken the reader")
+	default:
+	}
+	j.Add(fsm.Batch{Index: 2 * selectionEntries, Applied: &fsm.Applied{More: true}}, 1)
+	if b, err := reader.Next(t.Context()); err != nil || b.Index != 2*selectionEntries {
+		t.Errorf("got entry %d and %v, want entry %d", b.Index, err, 2*selectionEntries)
+	}
+	j.Reset(1 << 20)
+	if _, err := reader.Next(t.Context()); err != fsm.ErrLapped {
+		t.Errorf("after a reset: got %v, want %v", err, fsm.ErrLapped)
+	}
+}

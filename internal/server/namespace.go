@@ -13,6 +13,7 @@ import (
 	"github.com/pawlhq/pawl/builtin/waker"
 	"github.com/pawlhq/pawl/builtin/web"
 	"github.com/pawlhq/pawl/cluster/archive"
+	"github.com/pawlhq/pawl/cluster/journal"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
 	"github.com/pawlhq/pawl/internal/pipeline"
@@ -40,6 +41,8 @@ type namespaceSet struct {
 	loader    *archive.Loader
 	checker   *builtin.SchemaChecker
 	proposals *pipeline.Pipeline
+	// dutyEntries has only the entries that ask for a leader job, so that the others wake no namespace.
+	dutyEntries *journal.Journal
 
 	mu       sync.Mutex
 	byNumber map[fsm.Namespace]*namespaceServices
@@ -108,7 +111,7 @@ func (s *namespaceSet) newServices(number fsm.Namespace) *namespaceServices {
 	if number == fsm.DefaultNamespace {
 		duties = append(duties, n.auditSink(x.broker), n.spanExport())
 	}
-	x.duties = builtin.NewDuties(views, func() (builtin.Events, error) { return n.parts.Journal.Now(), nil }, log, duties...)
+	x.duties = builtin.NewDuties(views, func() (builtin.Events, error) { return s.dutyEntries.Now(), nil }, log, duties...)
 	if s.term != 0 {
 		x.duties.Lead(s.term, n.parts.Replica.View())
 	}
@@ -137,6 +140,7 @@ func (s *namespaceSet) kinds() map[fsm.Namespace][]builtin.Kind {
 func (s *namespaceSet) run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
+	s.dutyEntries = s.node.parts.Journal.Select(s.get(fsm.DefaultNamespace).duties.Asked) // It has every kind of job.
 	for {
 		rs, _, changed := s.node.parts.Replica.Access()
 		s.mu.Lock()
