@@ -26,6 +26,8 @@ const (
 	// those of a large State take long.
 	replayMost    = time.Second
 	snapshotShare = 10
+	// replayBusy is replayMost under load, when a snapshot competes with the entries for the CPU.
+	replayBusy = 4 * time.Second
 	// longShare is snapshotShare for a log that is long: a burst would else have one snapshot follow the other.
 	longShare = 3
 	// replayBehind is replayMost while timers are late: a snapshot would take a core from them, and be
@@ -118,6 +120,8 @@ func (r reckoning) due() string {
 	later, replay := 1+r.share, replayMost
 	if r.behind {
 		replay = replayBehind
+	} else if !r.idle {
+		replay = replayBusy
 	}
 	switch limit := int64(float64(r.limit) * later); {
 	case r.bytes >= limit && (r.idle || r.age >= longShare*r.cost || r.bytes >= r.most):
