@@ -59,6 +59,10 @@ type Deps struct {
 	// Events opens a cursor at the node's present: it gives every entry that is
 	// applied after the call.
 	Events func() (Events, error)
+	// Observe runs the handler of each request, and keeps the node's Views and Events up to date meanwhile. It is optional.
+	Observe func(ctx context.Context, handler func())
+	// MayHaveSecrets returns false if no View would show a secret in a namespace. It is optional, and must be cheap.
+	MayHaveSecrets func(fsm.Namespace) bool
 	// Upcoming gives the next times of a schedule after one, at most n, ascending: fewer
 	// when no more come.
 	Upcoming func(v fsm.View, s *def.Schedule, after fsm.Millis, n int) ([]fsm.Occurrence, error)
@@ -137,7 +141,7 @@ func buildNode(d *Deps) *node.Node {
 		Events: d.Events, Upcoming: d.Upcoming, TimeZone: d.TimeZone, Past: d.Past,
 		History: d.History, Backup: d.Backup, Log: d.Log, PublicURL: d.PublicURL,
 		PeerPolls: d.PeerPolls, PeerFindings: d.PeerFindings, Version: d.Version, Evaluate: d.Evaluate,
-		Now: d.Now, Skipped: d.Skipped, TraceURL: d.TraceURL, After: d.After,
+		Now: d.Now, Skipped: d.Skipped, TraceURL: d.TraceURL, After: d.After, MayHaveSecrets: d.MayHaveSecrets,
 	}, gate.New(config), issuers)
 }
 

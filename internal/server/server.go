@@ -262,7 +262,7 @@ func (n *Node) open(ctx context.Context, cfg Config, opts Options, waiting func(
 	keys := n.openSecrets(secretKeys)
 	views := desk{n.parts.Reads, keys}
 	loader := archive.NewLoader(n.parts.Archive)
-	checker := builtin.NewSchemaChecker(n.pool, views, opts.Log)
+	checker := builtin.NewSchemaChecker(n.pool, views, n.parts.Replica.LastView, opts.Log)
 	steps := []pipeline.Step{checker.Step(), loader.Step()}
 	proposals := pipeline.New(n.parts.Proposer, steps...)
 	n.namespaces = &namespaceSet{node: n, keys: keys, policy: policy, loader: loader, checker: checker, proposals: proposals, byNumber: map[fsm.Namespace]*namespaceServices{}}
@@ -270,6 +270,7 @@ func (n *Node) open(ctx context.Context, cfg Config, opts Options, waiting func(
 	n.uploader = n.newUploader(backupStore, cfg, opts)
 	n.api = n.newAPI(cfg, transport.Deps{
 		Proposer: n.parts.Proposer, ProposalSteps: steps,
+		Observe: n.parts.Replica.Observe, MayHaveSecrets: n.parts.Replica.MayHaveSecrets,
 		Views: n.parts.Reads, Parking: n.sched, Cluster: (*members)(n.parts), Overview: newOverview(n.parts, n.sched),
 		Scripts: n.pool, Secrets: keys, Schemas: checker, Integrations: n.namespaces, Wakers: n.newWakerService(), Log: opts.Log, Version: opts.Version, Hosts: hosts,
 		Events:   func() (transport.Events, error) { return n.parts.Journal.Now(), nil },

@@ -39,6 +39,8 @@ type Deps struct {
 	Skipped      func() time.Duration
 	TraceURL     string
 	After        func(time.Duration) <-chan time.Time
+
+	MayHaveSecrets func(fsm.Namespace) bool
 }
 
 // Overview knows what goes on at all nodes and is no part of State. It is called by many goroutines
