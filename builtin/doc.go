@@ -7,7 +7,8 @@
 // be interrupted; so a source is evaluated by a child, the same program started again,
 // which has no environment, little memory and one deadline, and which is killed when it
 // does not answer. A bad source ends its own evaluation and nothing else. Only results
-// go into the log, so neither the engines nor their versions bind the cluster.
+// go into the log, so neither the engines nor their versions bind the cluster. The only
+// exception is the validation of a small payload against a simple schema, whose work is bounded.
 //
 // A source sees its input and nothing of the world: no files, no network, no host
 // object, no console. Its clock stands still at the time that the job carries, its zone
