@@ -50,10 +50,24 @@ func (r *run) awaitsArchive(ctx context.Context) bool {
 	if r.family != "keys" || !archivesAtOnce(r.round.language) || r.completed(r.root) {
 		return false
 	}
+	err := r.readExport(ctx) // The SDK does not retry a stream. After a pause of the node, the next poll continues it.
+	for id, x := range r.executions {
+		if (x == nil || x.Execution.Ended != nil) && !strings.Contains(r.exported, `"workflowId":"`+id) {
+			if time.Since(r.progressed) > *idleTimeout {
+				r.fail(violated("no progress", "execution %s has not been archived within %s; the error of the export is %v", id, *idleTimeout, err))
+			}
+			return true
+		}
+	}
+	r.taken["archived"] = 1
+	return false
+}
+
+// readExport appends the newly archived executions to r.exported.
+func (r *run) readExport(ctx context.Context) error {
 	stream, err := r.round.client.Executions().Export(ctx, &apiv1.ExportExecutionsRequest{Behind: r.exportedTo})
 	if err != nil {
-		r.fail(err)
-		return false
+		return err
 	}
 	defer stream.Close()
 	for stream.Receive() {
@@ -61,15 +75,5 @@ func (r *run) awaitsArchive(ctx context.Context) bool {
 			r.exportedTo = stream.Msg().Next
 		}
 	}
-	r.fail(stream.Err())
-	for id, x := range r.executions {
-		if (x == nil || x.Execution.Ended != nil) && !strings.Contains(r.exported, `"workflowId":"`+id) {
-			if time.Since(r.progressed) > *idleTimeout {
-				r.fail(violated("no progress", "execution %s has not been archived within %s", id, *idleTimeout))
-			}
-			return true
-		}
-	}
-	r.taken["archived"] = 1
-	return false
+	return stream.Err()
 }
