@@ -5,6 +5,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/internal/build"
+	"github.com/pawlhq/pawl/fsm/internal/view"
 )
 
 // These are arguments of wantOrigins, for a function whose declaration has changed from "a" to "b".
@@ -34,6 +35,14 @@ func (w buildRig) startWorker(fields string, alone bool) {
 	w.must(&command.RegisterFunction{Name: "f", Version: 1, Protocol: 2, InputFields: fields, Alone: alone})
 }
 
+// connect records a worker of f if its node would.
+func (w buildRig) connect(worker string) {
+	p := command.Program{Functions: []string{"f.v1"}, Worker: worker}
+	if view.Of(w.a).ProgramStatus(&p, w.now).Due {
+		w.must(&command.RecordProgram{Program: p, Connects: true})
+	}
+}
+
 func (w buildRig) callFrom(workflow string) protocol2Run {
 	w.start(workflow, `{}`)
 	return w.leaseFrom("f.v1")
@@ -43,6 +52,8 @@ func TestInputOfACallAfterTheDeploymentIsNew(t *testing.T) {
 	for _, workflow := range []string{"calls", "starts"} {
 		w := newCallerRig(t, command.Newest)
 		w.declareInput(`"b"`)
+		w.connect("new")
+		w.connect("new")
 		f := w.callFrom(workflow)
 		wantOrigins(f, newInputOrigins)
 		f.then(command.ThenContinue)
@@ -70,6 +81,11 @@ func TestNoInputIsNewWhileWorkersWithOtherCodeMayRun(t *testing.T) {
 			w.declareInput(`"b"`)
 			w.declareInput(`"a"`)
 			w.declareInput(`"b"`)
+		}},
+		"an old worker that reconnects": {command.Newest, func(w buildRig) {
+			w.declareInput(`"b"`)
+			w.connect("new")
+			w.connect("old")
 		}},
 		"an upgrade of the cluster": {command.Version19, func(w buildRig) {
 			w.declareInput(`"b"`)

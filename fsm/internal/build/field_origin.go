@@ -17,9 +17,6 @@ import (
 // of these declarations, and records which of them each input was written for. It does not interpret them: the worker
 // compares them with its own, and stalls if a field was renamed. See docs/internals/renamed-fields.md.
 
-// MaxOverlap is the time for which workers with different declarations are assumed to run side by side after a change.
-const MaxOverlap types.Millis = 24 * 3_600_000
-
 const (
 	// maxAttemptsRead limits the search for the first attempt of a call.
 	maxAttemptsRead = 32
@@ -46,13 +43,7 @@ func RecordFields(s *state.State, c *command.RegisterFunction, canary, overlaps 
 		}
 		if history = withDeclaration(history, c.InputFields, canary, maxInputHistory); !slices.Equal(history, d.InputFields) {
 			d = s.Definitions.Mut(d)
-			if s.Since(command.NewInputsAreMarked) {
-				settled := s.Now
-				if overlaps && len(history) > 1 {
-					settled += MaxOverlap
-				}
-				d.InputFieldsSettled = max(settled, fieldsSettled(s, d))
-			}
+			recordDeployment(s, d, overlaps && len(history) > 1, c.Alone)
 			d.InputFields = history
 		}
 	}
@@ -60,22 +51,6 @@ func RecordFields(s *state.State, c *command.RegisterFunction, canary, overlaps 
 		x.History.Fields = withDeclaration(x.History.Fields, c.StateFields, canary, maxStateHistory)
 		s.EntityTypes.Put(c.Entity, x)
 	}
-}
-
-// fieldsSettled returns the time from which every worker is assumed to have the current declaration.
-func fieldsSettled(s *state.State, d *state.Definition) types.Millis {
-	return cmp.Or(d.InputFieldsSettled, s.UndatedFieldsSettled)
-}
-
-// DeclaresNewFields reports whether a registration has an input declaration that its function has not had before. An earlier
-// one may come from an old worker that restarts during a deployment.
-func DeclaresNewFields(s *state.State, c *command.RegisterFunction) bool {
-	d, ok := LookupDefinition(s, c.Name, c.Version)
-	if !ok { // The new version inherits the declarations of another one.
-		_, ok = LookupDefinition(s, c.Name, 0)
-		return ok && c.InputFields != ""
-	}
-	return c.InputFields != "" && !slices.Contains(d.InputFields, c.InputFields)
 }
 
 func previousInputFields(s *state.State, d *state.Definition) []string {

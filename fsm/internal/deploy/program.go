@@ -21,6 +21,7 @@ const (
 
 // RecordProgram adds a program, or notes that it still has a worker.
 func RecordProgram(s *state.State, c *command.RecordProgram) (command.Result, *command.Rejection) {
+	build.RecordWorkerOf(s, &c.Program)
 	id := c.ID()
 	p, known := s.Programs.Get(id)
 	if !known && !makeSpaceFor(s, &c.Program) {
@@ -99,7 +100,7 @@ func programBytes(p *command.Program) (n int) {
 
 // ProgramStatus says whether a node must record the program of a connected worker.
 type ProgramStatus struct {
-	// Due means that the record is missing or old.
+	// Due means that the record is missing or old, or that State must learn of this worker.
 	Due bool
 	// Contested means that another program has one of its functions, or has replaced it. The order of their records
 	// decides which one is current.
@@ -114,7 +115,7 @@ func StatusOfProgram(s *state.State, p *command.Program, now types.Millis) (stat
 	if !known || p.Polls {
 		return ProgramStatus{Due: !known && s.Since(command.RecordedOwners) || known && now-row.Seen >= build.ProgramRefresh}
 	}
-	status = ProgramStatus{Due: now-row.Seen >= build.ProgramRefresh, Replaced: build.ReadProgramHistory(s).IsReplaced(&row)}
+	status = ProgramStatus{Due: now-row.Seen >= build.ProgramRefresh || build.NeedsWorkerOf(s, p), Replaced: build.ReadProgramHistory(s).IsReplaced(&row)}
 	for id, other := range s.Programs.All() {
 		if status.Contested = status.Replaced || id != p.ID() && build.CommonFunction(p, &other.Program) != ""; status.Contested || len(other.Functions) == 0 {
 			break

@@ -34,6 +34,10 @@ type Definition struct {
 	// InputFieldsSettled is the time from which every worker is assumed to have the first of InputFields. It is 0 if their last
 	// change preceded command.NewInputsAreMarked.
 	InputFieldsSettled types.Millis
+	// HasSoleWorker means that InputFieldsSettled relies on command.RegisterFunction.Alone. SoleWorker is the name of the only
+	// worker that has connected since then, or "".
+	HasSoleWorker bool
+	SoleWorker    string
 }
 
 // DefinitionKey identifies one version of a definition or a schema.
@@ -66,6 +70,8 @@ func (d *Definition) Fields(f *store.Codec) {
 	store.Each(f, 211, &d.AddedMasks, store.Str)
 	store.Each(f, 300, &d.InputFields, store.Str)
 	store.Signed(f, 301, &d.InputFieldsSettled)
+	f.Flag(303, &d.HasSoleWorker)
+	store.Str(f, 304, &d.SoleWorker)
 }
 
 // ToolDiffers reports whether a declaration would change the tool of a version.
