@@ -5,6 +5,7 @@ import itertools
 from datetime import timedelta
 
 import pytest
+from support import eventually
 
 import pawl
 from pawl.testing import Sandbox, SandboxError
@@ -84,3 +85,18 @@ def test_time_is_skipped_over_policies(pawl_sandbox):
         assert len(bank.calls) == calls
     assert run.result() == "paid"
     assert pay.run(6) == "paid"
+
+
+@pawl.Function
+def broken_twice() -> None:
+    raise KeyError("first")
+
+
+@pytest.mark.pawl(charge, subscribe, broken_twice)
+def test_a_late_stall_of_a_terminated_execution_fails_no_other_wait(pawl_sandbox):
+    run = broken_twice.start()
+    with pytest.raises(SandboxError, match="first"):
+        run.result()
+    eventually(lambda: run.info().status == "TERMINATED")
+    pawl_sandbox._on_stall(run.id, "its inline step cannot run")
+    assert len(subscribe.start(1).result()) == 1

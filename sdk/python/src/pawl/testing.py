@@ -57,6 +57,7 @@ __all__ = ["Mock", "Outcome", "Sandbox", "SandboxError", "StepEnvironment"]
 _P = ParamSpec("_P")
 _T = TypeVar("_T")
 
+_MAX_REASON = 1000  # characters of the reason for a termination
 _START_SECONDS = 60
 _STOP_SECONDS = 10
 _MAX_SKIP_SECONDS = 600
@@ -182,7 +183,8 @@ class Sandbox:
         self._undeclared_mocks: dict[str, list[Mock]] = {}  # of steps that only a string or a remote target names
         self._crashes: list[str] = []  # the steps after which the worker must still crash
         self._stalls: list[str] = []  # not reported yet
-        self._seen_stalls: set[tuple[str, str]] = set()  # execution ids and reasons
+        self._seen_stalls: dict[str, set[str]] = {}  # the reasons of each execution
+        self._further_stalls: dict[str, tuple[str, str]] = {}  # the execution and the reason, by item of _stalls
         self._worker = _TestWorker(name="test-worker", middleware=middleware, step_domain=step_domain)
         self._worker._options.resources = self._direct_calls._resources
         self._own: Service | None = None  # the current run of the sandbox's worker
@@ -603,16 +605,30 @@ class Sandbox:
 
     def _raise_stall(self) -> None:
         stalls, self._stalls = self._stalls, []
-        if stalls:
-            raise SandboxError(stalls[0]) from None
+        for stall in stalls:
+            if not self._is_late(stall):
+                raise SandboxError(stall) from None
+
+    def _is_late(self, stall: str) -> bool:
+        """Reports whether an earlier stall has already ended the execution. The later one must not fail the next test."""
+        if self._closed or (further := self._further_stalls.get(stall)) is None:
+            return False
+        info = self.client.execution(further[0]).info()
+        return info.status == "TERMINATED" and info.reason != further[1][:_MAX_REASON]
 
     def _on_stall(self, execution_id: str, reason: str) -> None:
         if "not deterministic" in reason:
             reason += self._set_order.advice(execution_id)
-        if (execution_id, reason) not in self._seen_stalls:  # It can stall again before it is terminated.
-            self._seen_stalls.add((execution_id, reason))
-            self._stalls.append(f"execution {execution_id} has stalled: {reason}")
-        self._in_background(lambda: self._terminate(execution_id, reason[:1000]))
+        seen, stall = (
+            self._seen_stalls.setdefault(execution_id, set()),
+            f"execution {execution_id} has stalled: {reason}",
+        )
+        if reason not in seen:  # It can stall again before it is terminated, and so can its inline steps.
+            if seen:
+                self._further_stalls[stall] = execution_id, reason
+            seen.add(reason)
+            self._stalls.append(stall)
+        self._in_background(lambda: self._terminate(execution_id, reason[:_MAX_REASON]))
 
     def _terminate(self, execution_id: str, reason: str) -> None:
         self._repeats.waiting.ignore_caller(execution_id)
