@@ -3,12 +3,14 @@
 import json
 import os
 import subprocess
+import time
 from collections.abc import Iterator
 from datetime import timedelta
 
 import pytest
 
 import pawl
+from pawl.api.v1.build_pb2 import ListBuildsRequest
 from pawl.testing import Sandbox
 
 
@@ -42,6 +44,10 @@ def test_an_execution_stays_on_its_build(address: str) -> None:
         return pawl.Worker(checkout, ship, client=client, build=build)
 
     def release(build: str) -> None:
+        deadline = time.monotonic() + 60
+        while not any(b.name == build and b.workers for b in client.call(ListBuildsRequest()).builds):
+            assert time.monotonic() < deadline, "the worker has not connected"  # It starts in the background.
+            time.sleep(0.05)
         assert client.start(remote.options(build=build), order="smoke test").result(60) == build
         subprocess.run([os.environ["PAWL_BINARY"], "build", "promote", build, "--address", address], check=True)
 
