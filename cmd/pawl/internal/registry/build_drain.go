@@ -18,7 +18,9 @@ import (
 )
 
 const (
-	// maxDrainPlanBytes allows a saved plan to have work.MaxSelected executions with long names and reasons.
+	// maxDrainPlanItems limits the executions of a plan, which is held in memory.
+	maxDrainPlanItems = 100_000
+	// maxDrainPlanBytes allows a saved plan to have maxDrainPlanItems executions with long names and reasons.
 	maxDrainPlanBytes = 128 << 20
 	// drainBatch is the number of executions that one log entry moves. It is small, because each move reads all calls.
 	drainBatch = 100

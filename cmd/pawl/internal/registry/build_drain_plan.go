@@ -69,10 +69,8 @@ func (d *drain) orderFamilies() {
 func (d *drain) selectExecutions(ctx context.Context) error {
 	var ids []string
 	if d.query != "" {
-		search, cancel := context.WithTimeout(ctx, d.g.Timeout)
-		defer cancel()
 		var err error
-		if ids, err = work.SelectExecutions(search, d.client, "status IN (RUNNING, PAUSED) AND ("+d.query+")", false); err != nil {
+		if ids, err = work.SelectExecutions(ctx, d.g, d.client, "status IN (RUNNING, PAUSED) AND ("+d.query+")", false); err != nil {
 			return err
 		}
 		slices.Sort(ids)
@@ -80,7 +78,7 @@ func (d *drain) selectExecutions(ctx context.Context) error {
 	return d.eachOpenExecution(ctx, func(item *apiv1.DrainItem) {
 		switch _, matches := slices.BinarySearch(ids, item.ExecutionId); {
 		case d.query != "" && !matches:
-		case len(d.plan.Executions) == work.MaxSelected:
+		case len(d.plan.Executions) == maxDrainPlanItems:
 			d.plan.Incomplete = true
 		default:
 			d.plan.Executions = append(d.plan.Executions, item)
@@ -231,7 +229,7 @@ func (d *drain) printGroups(out io.Writer, move string) {
 		}
 	}
 	if d.plan.Incomplete {
-		fmt.Fprintf(out, "  A plan has at most %d executions. Run the command again for the others, or select them with --query.\n", work.MaxSelected)
+		fmt.Fprintf(out, "  A plan has at most %d executions. Run the command again for the others, or select them with --query.\n", maxDrainPlanItems)
 	}
 }
 

@@ -1,372 +1,245 @@
 package work
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
+	"os/signal"
 	"slices"
-	"strings"
+	"sync"
+	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
-	"google.golang.org/protobuf/encoding/protojson"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 	"github.com/pawlhq/pawl/sdk"
 )
 
 const (
-	// MaxIDs is how many executions one call takes.
+	// MaxIDs is the number of executions that one request accepts.
 	MaxIDs = 1000
-	// MaxSelected is how many a query may select: a call for each thousand of them fits
-	// into the time of a command.
-	MaxSelected = 100_000
+	// maxReadAhead limits the executions that wait in memory, and therefore those that one question covers.
+	maxReadAhead = 100_000
+	// maxConcurrentRequests lets requests for single executions share the disk writes of the cluster.
+	maxConcurrentRequests = 32
+	// countLeftWithin limits how long a stopped command counts the remaining executions before it exits.
+	countLeftWithin = 3 * time.Second
 )
 
-// steering is a verb of the command line: what it asks for of one execution is what it
-// asks for of many.
-type steering struct {
-	apiv1.BulkExecutionsRequest
-	repairOptions
-	task, taskInput string // rerun of one
-	query           string
-	tree            bool // delete descendants too
-	force           bool // cancel a function without its consent
-	yes             bool // do not ask; behave as in a script
-	warned          bool // the confirmation has printed the warnings
+// errDeclined ends a command whose question the user has answered with no.
+var errDeclined error = &cli.CodedError{Code: cli.ExitFailed, Err: errors.New("nothing was changed")}
+
+// bulkRun applies an operation to a selection. It reads a page, applies it and prints it before it reads the next one.
+type bulkRun struct {
+	g         *cli.Globals
+	cmd       *cobra.Command
+	selection *selection
+	review    reviewer // optional
+	report    *bulkReport
+	// readAhead selects many pages before the first change, for an operation that changes the matches of later pages.
+	readAhead bool
+	// send applies the operation to a batch. It sets the timeout of each request.
+	send func(ctx context.Context, batch []*apiv1.Execution) bulkReply
+	// batchSize returns the number of pending executions in the next batch. If it is nil, a batch has up to MaxIDs.
+	batchSize func(pending []*apiv1.Execution) int
+
+	bar     progressBar
+	pending []*apiv1.Execution // selected, but not sent yet
 }
 
-// steer asks for a verb on one execution.
-type steer func(ctx context.Context, x apiv1client.ExecutionServiceClient, id string, s *steering) (proto.Message, error)
-
-// verb is a command that steers executions.
-type verb struct {
-	name, short, long, example string
-	done                       string // what it says of an execution afterwards
-	kind                       apiv1.BulkExecutionsRequest_Verb
-	// oldest takes what a query selects with parents before their children: the end of a
-	// child would fail its parent. Verbs that run something again take the children first,
-	// whose parents then go on with them.
-	oldest bool
-	flags  func(f *pflag.FlagSet, s *steering)
-	one    steer
-	// tries says that its call for one execution has a dry run; the others use that of Bulk.
-	tries bool
-	// traceless says that it leaves no intervention, and so takes no reason.
-	traceless bool
-	// retriesOnly is the field of the same name in the request.
-	retriesOnly bool
+// bulkReply is the outcome of a batch. If err is set, the executions in neither results nor unknown are unchanged.
+type bulkReply struct {
+	results  []*apiv1.BulkResult
+	unknown  []string
+	position string
+	err      error
 }
 
-const reasonUsage = `reason to record; "pawl execution trace" shows it`
-
-// bulkLong is what the help of every verb says of many ids.
-const bulkLong = `
-With several ids or --query, each execution is processed separately and gets one
-line of output. The exit code is 1 if any execution was rejected. With --query,
---dry-run prints the selected ids, and reports rejections on standard error.`
-
-func (v verb) command(g *cli.Globals) *cobra.Command {
-	s := &steering{}
-	s.Verb, s.RetriesOnly = v.kind, v.retriesOnly
-	c := &cobra.Command{
-		Use: v.name + " ID...", Short: v.short, Long: cli.Wrap(v.short+". "+v.long, 0, cli.HelpWidth) + "\n" + bulkLong,
-		Example: v.example,
-		Args:    cli.WantArgs(0, MaxSelected),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			withResult := v.kind == apiv1.BulkExecutionsRequest_RERUN && cmd.Flags().Changed("result")
-			switch {
-			case len(args) == 0 && s.query == "" && s.TaskType == "":
-				return cli.Usagef("%s takes at least one id, --key or --query; see %s --help", cmd.CommandPath(), cmd.CommandPath())
-			case len(args) > 0 && s.query != "":
-				return cli.Usagef("query: cannot be combined with ids")
-			case s.task != "" && (len(args) != 1 || s.query != ""):
-				return cli.Usagef("from: a task belongs to one execution, so pass exactly one id")
-			case s.taskInput != "" && s.task == "":
-				return cli.Usagef("task-input: requires --from")
-			case withResult && s.task == "":
-				return cli.Usagef("result: requires --from")
-			}
-			if err := s.prepareRepair(g, cmd, args); err != nil {
-				return err
-			}
-			if err := s.read(cmd); err != nil {
-				return err
-			}
-			if err := v.confirmRepair(g, cmd, args, s); err != nil {
-				return err
-			}
-			return g.Call(cmd, func(ctx context.Context, c *pawl.Client) error {
-				if err := cli.RequireFeature(ctx, c, withResult, "rerun_result", "result"); err != nil {
-					return err
-				}
-				if s.force {
-					if err := checkForceIsSupported(ctx, c); err != nil {
-						return err
-					}
-				}
-				if s.tree {
-					return deleteTrees(ctx, g, cmd, c, args, s)
-				}
-				if len(args) == 1 && (!s.DryRun || v.tries) {
-					return v.steerOne(ctx, g, cmd, c, args[0], s)
-				}
-				return v.steerMany(ctx, g, cmd, c, args, s)
-			})
-		},
-	}
-	if v.flags != nil {
-		v.flags(c.Flags(), s)
-	}
-	c.Flags().StringVar(&s.query, "query", "", "select the executions with a search query, instead of ids")
-	if v.isRepair() {
-		c.Long = strings.TrimSuffix(c.Long, bulkLong) + repairHelp + bulkLong
-		c.Flags().BoolVarP(&s.yes, "yes", "y", false, "do not ask, and behave as in a script; this does not replace --confirm")
-		c.Flags().StringVar(&s.Build, "build", "", "move the executions to this build, without a replay check")
-		c.Flags().StringVar(&s.digest, "confirm", "", "digest of the plan to accept, as printed by --dry-run; the repair is rejected if the plan has changed")
-	}
-	if !v.traceless {
-		c.Flags().StringVar(&s.Reason, "reason", "", reasonUsage)
-	}
-	c.Flags().BoolVar(&s.DryRun, "dry-run", false, "show the effect or the rejection without making the change")
-	c.Flags().StringVar(&s.RequestId, "request-id", "", cli.RequestIDUsage)
-	return c
+// reviewer lets the user check executions before they are changed.
+type reviewer interface {
+	// needs reports whether a page must be inspected.
+	needs(page []*apiv1.Execution) bool
+	inspect(ctx context.Context, page []*apiv1.Execution) error
+	// confirm prints the findings since its last call, and returns the executions that the user accepts.
+	confirm(inspected []*apiv1.Execution) ([]*apiv1.Execution, error)
 }
 
-// read gets the payloads that stand in files.
-func (s *steering) read(cmd *cobra.Command) (err error) {
-	for _, p := range []struct {
-		flag string
-		text *string
-	}{{"input", &s.Input}, {"result", &s.Output}, {"task-input", &s.taskInput}} {
-		if f := cmd.Flags().Lookup(p.flag); f != nil && f.Changed && err == nil {
-			*p.text, err = cli.ReadPayload(cmd, p.flag, *p.text)
+// run returns the error that stopped it, or nil if every execution has a result. The caller must then call finish.
+func (b *bulkRun) run(ctx context.Context) (err error) {
+	if !cli.IsDryRun(b.cmd) { // A reader that exits early, such as head, must not leave the operation half done.
+		brokenPipe := make(chan os.Signal, 1)
+		signal.Notify(brokenPipe, syscall.SIGPIPE)
+		defer signal.Stop(brokenPipe)
+	}
+	b.bar = newProgressBar(b.g, b.cmd, b.selection)
+	stop := b.bar.start(ctx)
+	defer stop()
+	for err == nil && (len(b.pending) > 0 || !b.selection.exhausted) {
+		b.bar.draw("", b.report.processed())
+		switch {
+		case ctx.Err() != nil:
+			err = ctx.Err()
+		case len(b.pending) == 0:
+			err = b.selectMore(ctx)
+		default:
+			err = b.sendBatch(ctx)
 		}
 	}
 	return err
 }
 
-func (v verb) steerOne(ctx context.Context, g *cli.Globals, cmd *cobra.Command, c *pawl.Client, id string, s *steering) error {
-	res, err := v.one(ctx, c.Executions(), id, s)
-	if err != nil {
-		return s.explainUnconfirmed(err)
-	}
-	s.printPlansAndWarnings(g, cmd, asBulkResult(id, res))
-	if retried, ok := res.(*apiv1.RetryExecutionResponse); ok && !g.JSON() {
-		printSkippedCalls(cmd, retried.Skipped)
-	}
-	if s.task != "" && s.Input != "" && s.taskInput == "" {
-		fmt.Fprintln(cmd.ErrOrStderr(), "warning: --input replaces the execution's input, but a step of a JSON workflow keeps its recorded input "+
-			"for the first attempt of a rerun from it, and only its retries read the new input; use --task-input to change all attempts")
-	}
-	if up, ok := res.(*apiv1.UpgradeExecutionResponse); ok && s.DryRun {
-		return cli.PrintResult(g, cmd, res, wouldUpgrade(up, s.Build))
-	}
-	if s.DryRun {
-		return cli.PrintResult(g, cmd, res, v.would())
-	}
-	return cli.PrintResult(g, cmd, res, v.result(res))
-}
-
-// result returns the text for an execution whose operation has succeeded.
-func (v verb) result(res proto.Message) string {
-	switch r := asBulkResult("", res); {
-	case v.kind == apiv1.BulkExecutionsRequest_CANCEL && strings.Contains(r.Warning, " is already terminated"):
-		return "already terminated"
-	case hasSkippedCalls(r):
-		return v.done + ", except for the skipped calls"
-	}
-	return v.done
-}
-
-func wouldUpgrade(res *apiv1.UpgradeExecutionResponse, build string) string {
-	text := fmt.Sprintf("can be upgraded to version %d", res.Version)
-	if build != "" {
-		text += " on build " + build
-	}
-	if len(res.Skipped) > 0 {
-		text += ", skipping " + strings.Join(res.Skipped, ", ")
-	}
-	return text
-}
-
-func (v verb) steerMany(ctx context.Context, g *cli.Globals, cmd *cobra.Command, c *pawl.Client, ids []string, s *steering) error {
-	searched := len(ids) == 0
-	if len(s.previewed) > 0 {
-		ids = s.previewed
-	} else if searched {
-		var err error
-		none := "no execution matches the query"
-		if s.query != "" {
-			ids, err = SelectExecutions(ctx, c, s.query, v.oldest)
-		} else {
-			ids, err = waitingForRetry(ctx, c, s.TaskType)
-			none = "no attempt of this task type waits for a retry"
-		}
-		if err != nil {
-			return err
-		}
-		if len(ids) == 0 && !g.JSON() {
-			fmt.Fprintln(cmd.ErrOrStderr(), none)
-		}
-	}
-	res, failed := v.send(ctx, c, ids, s)
-	s.printPlansAndWarnings(g, cmd, res.Results...)
-	if !g.JSON() {
-		printSkippedCalls(cmd, skippedCallsOf(ctx, c, res.Results))
-	}
-	outcome := "were not " + v.participle()
-	switch {
-	case failed != nil && (len(res.Results) == 0 || s.DryRun):
-		return failed
-	case s.DryRun && searched:
-		return v.printSelected(g, cmd, ids, res)
-	case s.DryRun && len(ids) == 1 && res.Results[0].Error != nil: // with the exit code of the verb itself
-		return cli.Refusalf(res.Results[0].Error.Code, "%s", res.Results[0].Error.Message)
-	case s.DryRun:
-		v.done, outcome = v.would(), "would be refused"
-	}
-	refused, err := v.printResults(g, cmd, res)
-	switch {
-	case err != nil:
+// selectMore reads the next page. If that page needs a review, it reads ahead, so that one question covers many pages.
+func (b *bulkRun) selectMore(ctx context.Context) error {
+	page, err := b.selection.next(ctx, b.g)
+	reviewing := b.review != nil && b.review.needs(page)
+	if err != nil || !reviewing && !b.readAhead {
+		b.pending = page
 		return err
-	case failed != nil:
-		return fmt.Errorf("the outcome is unknown for %d of %d executions: %w", len(ids)-len(res.Results), len(ids), failed)
-	case refused > 0:
-		return &cli.CodedError{Code: cli.ExitFailed, Err: fmt.Errorf("%d of %d executions %s", refused, len(ids), outcome)}
 	}
-	return nil
+	for len(page) > 0 {
+		b.bar.draw("checking ", b.report.processed()+len(b.pending))
+		for _, e := range page { // The other fields would use much memory.
+			b.pending = append(b.pending, &apiv1.Execution{Id: e.Id, Status: e.Status})
+		}
+		if reviewing {
+			err = b.review.inspect(ctx, page)
+		}
+		if err != nil || len(b.pending) >= maxReadAhead {
+			break
+		}
+		page, err = b.selection.next(ctx, b.g)
+	}
+	if err != nil || !reviewing {
+		return err
+	}
+	return b.confirmPending()
 }
 
-// bulk asks for the verb in as many calls as it takes, and gives what it was told before
-// one of them failed.
-func bulk(ctx context.Context, c *pawl.Client, ids []string, s *steering) (*apiv1.BulkExecutionsResponse, error) {
-	if s.force && !s.DryRun {
-		return forceCancelEach(ctx, c, ids, s)
+// confirmPending removes the pending executions that the user does not accept.
+func (b *bulkRun) confirmPending() error {
+	if b.bar.clear(); !b.selection.exhausted {
+		cli.PrintNote(b.g, b.cmd, fmt.Sprintf("This review covers %d executions. Any others are reviewed afterwards.", len(b.pending)))
 	}
-	res, first, digests := &apiv1.BulkExecutionsResponse{}, s.RequestId, s.Confirm
-	for part := range slices.Chunk(ids, MaxIDs) {
-		if s.ExecutionIds = part; first != "" && len(res.Results) > 0 {
-			s.RequestId = fmt.Sprintf("%x", sha256.Sum256(fmt.Append([]byte(first), len(res.Results))))
-		}
-		s.Confirm = digestsOf(part, digests)
-		more, err := c.Executions().Bulk(ctx, &s.BulkExecutionsRequest)
-		if err != nil {
-			return res, err
-		}
-		res.Results, res.Position = append(res.Results, more.Results...), more.Position
+	accepted, err := b.review.confirm(b.pending)
+	if err == nil {
+		b.report.counts.Skipped += len(b.pending) - len(accepted)
+		b.pending = accepted
 	}
-	return res, nil
+	return err
 }
 
-// printResults tells what became of each execution, and counts those that were refused.
-func (v verb) printResults(g *cli.Globals, cmd *cobra.Command, res *apiv1.BulkExecutionsResponse) (refused int, err error) {
-	t := cli.NewTable(cmd.OutOrStdout(), "EXECUTION", "RESULT", "")
-	for _, r := range res.Results {
-		if r.Error == nil {
-			t.Row(r.ExecutionId, v.result(r))
-			continue
-		}
-		refused++
-		message := r.Error.Message
-		if r.Error.Plan != nil {
-			message = "skipped; needs --confirm " + r.Error.Plan.Digest
-		}
-		t.WideRow(r.ExecutionId, r.Error.Code, message)
+func (b *bulkRun) sendBatch(ctx context.Context) error {
+	size := min(len(b.pending), MaxIDs)
+	if b.batchSize != nil {
+		size = b.batchSize(b.pending)
 	}
+	reply := b.send(ctx, b.pending[:size])
+	b.pending = b.pending[size:]
+	b.report.counts.Left += size - len(reply.results) - len(reply.unknown)
+	b.bar.clear()
+	b.report.add(reply)
+	return reply.err
+}
+
+// finish completes the output, and returns the error of the command. stopped is the result of run.
+func (b *bulkRun) finish(ctx context.Context, stopped error) error {
+	interrupted := ctx.Err() != nil
 	switch {
-	case g.JSON():
-		return refused, cli.PrintJSON(cmd, res)
-	case len(res.Results) == 0:
-		return 0, nil
+	case stopped == nil:
+		return b.report.finish(b.selection.none)
+	case b.report.processed() > 0:
+		b.countLeft(ctx)
+		return b.report.finishEarly(stopped, interrupted)
+	case interrupted:
+		return &cli.CodedError{Code: cli.ExitFailed, Err: errors.New("interrupted; nothing was changed")}
 	}
-	return refused, t.Flush()
+	return stopped
 }
 
-// SelectExecutions returns the ids of the executions that match a query. More than MaxSelected matches are a usage
-// error.
-func SelectExecutions(ctx context.Context, c *pawl.Client, query string, oldest bool) ([]string, error) {
-	var ids []string
-	search := pawl.Search{Query: query, Limit: MaxSelected + 1}
-	if oldest {
-		search.Sort = "startTime:ASC"
-	}
-	for x, err := range c.Search(ctx, search) {
-		if err != nil {
-			return nil, err
-		}
-		ids = append(ids, x.Id)
-	}
-	if len(ids) > MaxSelected {
-		return nil, cli.Usagef("query: matches more than %d executions; narrow it, for example by startTime", MaxSelected)
-	}
-	return ids, nil
-}
-
-// printSelected tells of a dry run with a query. Scripts read the ids, so these stand alone in
-// the output, and a refusal is no failure.
-func (v verb) printSelected(g *cli.Globals, cmd *cobra.Command, ids []string, res *apiv1.BulkExecutionsResponse) error {
-	if g.JSON() {
-		results := make([]json.RawMessage, len(res.Results))
-		for i, r := range res.Results {
-			var err error
-			if results[i], err = (protojson.MarshalOptions{EmitDefaultValues: true}).Marshal(r); err != nil {
-				return err
+// countLeft counts the executions that were not sent. If it cannot read all pages, it estimates their number.
+func (b *bulkRun) countLeft(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), countLeftWithin)
+	defer cancel()
+	counts := &b.report.counts
+	for counts.Left += len(b.pending); !b.selection.exhausted; {
+		page, err := b.selection.next(ctx, b.g)
+		if counts.Left += len(page); err != nil {
+			counts.Left, counts.LeftIs = max(counts.Left, int(b.selection.total.Load())-b.report.processed()), "about"
+			if b.selection.total.Load() <= 0 {
+				counts.LeftIs = "at least"
 			}
+			return
 		}
-		return cli.PrintJSON(cmd, map[string]any{"executionIds": append([]string{}, ids...), "results": results})
 	}
-	if err := printIDs(g, cmd, ids); err != nil {
+}
+
+// reviewOne reviews the execution of a command that names only one. The reviewer may be nil.
+func reviewOne(ctx context.Context, r reviewer, id string) error {
+	one := []*apiv1.Execution{{Id: id}}
+	if r == nil || !r.needs(one) {
+		return nil
+	}
+	if err := r.inspect(ctx, one); err != nil {
 		return err
 	}
-	would := len(ids)
-	for _, r := range res.Results {
-		if r.Error != nil {
-			would--
-			fmt.Fprintf(cmd.ErrOrStderr(), "%s would be refused: %s: %s\n", r.ExecutionId, r.Error.Code, cli.InLine(r.Error.Message))
-		}
-	}
-	if len(ids) > 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "%d of %d executions %s\n", would, len(ids), v.would())
-	}
-	return nil
+	_, err := r.confirm(one)
+	return err
 }
 
-// would is what a dry run says of an execution that is not refused.
-func (v verb) would() string { return "would be " + v.participle() }
-
-func (v verb) participle() string { return strings.Replace(v.done, "reran", "rerun", 1) }
-
-func printIDs(g *cli.Globals, cmd *cobra.Command, ids []string) error {
-	if g.JSON() {
-		return cli.PrintJSON(cmd, map[string][]string{"executionIds": append([]string{}, ids...)})
+// sendEach runs an operation that Bulk does not have, with one concurrent request for each execution. A rejection is
+// a result, and any other error stops the command.
+func sendEach(ctx context.Context, g *cli.Globals, batch []*apiv1.Execution, send func(ctx context.Context, id string) (warning string, err error)) (reply bulkReply) {
+	ctx, cancel := context.WithTimeout(ctx, g.Timeout)
+	defer cancel()
+	results, errs := make([]*apiv1.BulkResult, len(batch)), make([]error, len(batch))
+	var wg sync.WaitGroup
+	for i, e := range batch {
+		wg.Go(func() {
+			warning, err := send(ctx, e.Id)
+			results[i] = &apiv1.BulkResult{ExecutionId: e.Id, Warning: warning}
+			if rejection, ok := errors.AsType[*pawl.Error](err); ok && rejection.Definite && ctx.Err() == nil {
+				results[i].Error, err = &apiv1.ErrorDetail{Code: rejection.Code, Message: rejection.Message}, nil
+			}
+			errs[i] = g.ExplainTimeout(err)
+		})
 	}
-	for _, id := range ids {
-		fmt.Fprintln(cmd.OutOrStdout(), id)
+	wg.Wait()
+	for i, err := range errs {
+		switch {
+		case err == nil:
+			reply.results = append(reply.results, results[i])
+		case errors.Is(err, pawl.ErrUnknownOutcome):
+			reply.unknown, reply.err = append(reply.unknown, batch[i].Id), err
+		default:
+			reply.err = cmp.Or(reply.err, err)
+		}
 	}
-	return nil
+	return reply
 }
 
-// oneAtATime runs an operation that Bulk does not have. It continues after a rejection, and stops at a request whose
-// outcome is unknown. It returns the results so far in both cases.
-func oneAtATime(ctx context.Context, ids []string, send func(id string) error) (*apiv1.BulkExecutionsResponse, error) {
-	res := &apiv1.BulkExecutionsResponse{}
-	for _, id := range ids {
-		result := &apiv1.BulkResult{ExecutionId: id}
-		var refusal *pawl.Error
-		if err := send(id); errors.As(err, &refusal) && refusal.Definite && ctx.Err() == nil {
-			result.Error = &apiv1.ErrorDetail{Code: refusal.Code, Message: refusal.Message}
-		} else if err != nil {
-			return res, err
-		}
-		res.Results = append(res.Results, result)
+// concurrentRoots returns the size of a batch for sendEach. Only executions that are known to have no parent share a
+// batch, because a child must be processed after its parent.
+func concurrentRoots(pending []*apiv1.Execution) int {
+	pending = pending[:min(len(pending), maxConcurrentRequests)]
+	mayBeChild := func(e *apiv1.Execution) bool { return e.Created == nil || e.ParentTaskId != "" }
+	if i := slices.IndexFunc(pending, mayBeChild); i >= 0 {
+		return max(i, 1)
 	}
-	return res, nil
+	return len(pending)
+}
+
+// batchRequestID derives the request id of a batch from that of the command, and from the number of executions before
+// the batch. If a repeated command selects other executions, the cluster therefore rejects it and changes none twice.
+func batchRequestID(command string, before int) string {
+	if command == "" || before == 0 {
+		return command
+	}
+	return fmt.Sprintf("%x", sha256.Sum256(fmt.Append([]byte(command), before)))
 }
 
 // requestIDFor derives the request id for one execution from that of a command, which may be empty.

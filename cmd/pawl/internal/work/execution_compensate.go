@@ -3,7 +3,6 @@ package work
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -32,7 +31,7 @@ func newCompensate(g *cli.Globals) *cobra.Command {
 			"is 1 if any execution was rejected.", 0, cli.HelpWidth),
 		Example: "  pawl execution compensate 3f-05c2-a71 --dry-run\n" +
 			"  pawl execution compensate 3f-05c2-a71 --run 2,5 --dismiss 3",
-		Args: cli.WantArgs(0, MaxSelected),
+		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, ids []string) error {
 			if err := o.parse(cmd, ids); err != nil {
 				return err
@@ -79,36 +78,28 @@ func (o *compensateOptions) parse(cmd *cobra.Command, ids []string) error {
 }
 
 func (o compensateOptions) run(g *cli.Globals, cmd *cobra.Command, ids []string) error {
-	mayAsk := !o.yes && !cli.IsDryRun(cmd) && !g.JSON() && cli.InputIsTerminal(cmd) && cli.IsTerminal(cmd.ErrOrStderr())
-	var found compensationCounts
-	err := g.Call(cmd, func(ctx context.Context, c *pawl.Client) error {
+	return g.Call(cmd, func(ctx context.Context, c *pawl.Client) error {
 		err := cmp.Or(cli.RequireFeature(ctx, c, o.build != "", "builds", "build"),
 			cli.RequireFeature(ctx, c, o.discardEarlierRounds, repairsFeature, "discard-earlier-rounds"))
-		if err == nil && o.query != "" {
-			ids, err = SelectExecutions(ctx, c, o.query, false) // newest first, so children precede their parents
+		if err != nil {
+			return err
 		}
-		if err == nil && (mayAsk || cli.IsDryRun(cmd) || o.discardEarlierRounds) {
-			found, err = o.showCompensations(ctx, cmd, c, ids)
+		ctx = cmd.Context() // From here on, each request has its own timeout.
+		review := &compensationReview{g: g, cmd: cmd, client: c, options: o}
+		review.mayAsk = !o.yes && !cli.IsDryRun(cmd) && !g.JSON() && cli.InputIsTerminal(cmd) && cli.IsTerminal(cmd.ErrOrStderr())
+		if len(ids) != 1 {
+			return o.compensateMany(ctx, g, cmd, c, ids, review)
 		}
-		return err
-	})
-	if err == nil && mayAsk {
-		err = o.ask(cmd, found)
-	}
-	if err != nil {
-		return err
-	}
-	return g.Call(cmd, func(ctx context.Context, c *pawl.Client) error {
-		if len(ids) == 1 && o.query == "" {
-			return o.compensateOne(ctx, g, cmd, c, ids[0])
+		if err := reviewOne(ctx, review, ids[0]); err != nil {
+			return err
 		}
-		return o.compensateMany(ctx, g, cmd, c, ids)
+		return g.WithTimeout(ctx, func(ctx context.Context) error { return o.compensateOne(ctx, g, cmd, c, ids[0]) })
 	})
 }
 
 func (o compensateOptions) compensateOne(ctx context.Context, g *cli.Globals, cmd *cobra.Command, c *pawl.Client, id string) error {
 	res, err := o.send(ctx, cmd, c, id)
-	if err != nil {
+	if printCompensateWarning(cmd, id, res.GetWarning()); err != nil {
 		return err
 	}
 	compensations := cli.Count(int(res.Compensations), "compensation")
@@ -123,40 +114,36 @@ func (o compensateOptions) compensateOne(ctx context.Context, g *cli.Globals, cm
 	return cli.PrintResult(g, cmd, res, result)
 }
 
-// compensateMany continues after a rejection, and stops at a request whose outcome is unknown.
-func (o compensateOptions) compensateMany(ctx context.Context, g *cli.Globals, cmd *cobra.Command, c *pawl.Client, ids []string) (err error) {
-	if len(ids) == 0 && !g.JSON() {
-		fmt.Fprintln(cmd.ErrOrStderr(), "no execution matches the query")
-	}
-	res, stopped := oneAtATime(ctx, ids, func(id string) error {
-		_, err := o.send(ctx, cmd, c, id)
-		return err
-	})
-	if stopped != nil {
-		stopped = fmt.Errorf("stopped after %d of %d executions: %w", len(res.Results), len(ids), stopped)
-	}
-	table := verb{done: "compensating"}
+// compensateMany sends one request at a time. A query selects the newest execution first, so children precede their parents.
+func (o compensateOptions) compensateMany(ctx context.Context, g *cli.Globals, cmd *cobra.Command, c *pawl.Client, ids []string, review *compensationReview) error {
+	report := &bulkReport{g: g, cmd: cmd, operation: verb{done: "compensating"}, rejection: "were rejected"}
 	if cli.IsDryRun(cmd) {
-		table.done = "would be compensated"
+		report.operation.done = "would be compensated"
 	}
-	refused, err := table.printResults(g, cmd, res)
-	if err = errors.Join(err, stopped); err == nil && refused > 0 {
-		return &cli.CodedError{Code: cli.ExitFailed, Err: fmt.Errorf("%d of %d executions were rejected", refused, len(ids))}
+	b := &bulkRun{g: g, cmd: cmd, selection: selectIDs(ids), review: review, report: report, batchSize: func([]*apiv1.Execution) int { return 1 }}
+	if o.query != "" {
+		b.selection = selectQuery(c, o.query, false)
 	}
-	return err
+	review.bar = &b.bar
+	b.send = func(ctx context.Context, batch []*apiv1.Execution) bulkReply {
+		return sendEach(ctx, g, batch, func(ctx context.Context, id string) (string, error) {
+			res, err := o.send(ctx, cmd, c, id)
+			b.bar.clear()
+			printCompensateWarning(cmd, id, res.GetWarning())
+			return "", err
+		})
+	}
+	return b.finish(ctx, b.run(ctx))
 }
 
-// send compensates one execution, and prints the warning. A dry run only reads the execution.
-func (o compensateOptions) send(ctx context.Context, cmd *cobra.Command, c *pawl.Client, id string) (res *apiv1.CompensateExecutionResponse, err error) {
+// send compensates one execution. A dry run only reads the execution.
+func (o compensateOptions) send(ctx context.Context, cmd *cobra.Command, c *pawl.Client, id string) (*apiv1.CompensateExecutionResponse, error) {
 	if cli.IsDryRun(cmd) {
-		res, err = o.preview(ctx, c, id)
-	} else {
-		res, err = c.Executions().Compensate(ctx, &apiv1.CompensateExecutionRequest{
-			ExecutionId: id, Build: o.build, DiscardEarlierRounds: o.discardEarlierRounds, Undo: o.undo,
-			Reason: o.reason, RequestId: requestIDFor(o.requestID, id)})
+		return o.preview(ctx, c, id)
 	}
-	printCompensateWarning(cmd, id, res.GetWarning())
-	return res, err
+	return c.Executions().Compensate(ctx, &apiv1.CompensateExecutionRequest{
+		ExecutionId: id, Build: o.build, DiscardEarlierRounds: o.discardEarlierRounds, Undo: o.undo,
+		Reason: o.reason, RequestId: requestIDFor(o.requestID, id)})
 }
 
 func (o compensateOptions) preview(ctx context.Context, c *pawl.Client, id string) (*apiv1.CompensateExecutionResponse, error) {
@@ -202,32 +189,65 @@ func (o compensateOptions) discarded(res *apiv1.GetExecutionResponse) int {
 	return n
 }
 
-// compensationCounts holds the totals of possiblyValid and discarded for the executions of a command.
+// compensationCounts holds the totals of possiblyValid and discarded for some executions.
 type compensationCounts struct{ earlier, others, discarded int }
 
-// showCompensations lists all compensations of an execution whose work may still be valid, and in a dry run those of
-// every execution. It skips an execution whose read is rejected, because Compensate reports its own error.
-func (o compensateOptions) showCompensations(ctx context.Context, cmd *cobra.Command, c *pawl.Client, ids []string) (n compensationCounts, err error) {
-	listed := false
-	_, err = oneAtATime(ctx, ids, func(id string) error {
-		res, err := c.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: id, Compensations: true})
-		if err != nil {
-			return err
+// compensationReview lists all compensations of an execution whose work may still be valid, and in a dry run those of
+// every execution.
+type compensationReview struct {
+	g       *cli.Globals
+	cmd     *cobra.Command
+	client  *pawl.Client
+	options compensateOptions
+	bar     *progressBar // nil for a single execution
+	mayAsk  bool
+
+	// The other fields describe the executions since the last question.
+	found  compensationCounts
+	listed bool
+}
+
+func (r *compensationReview) needs([]*apiv1.Execution) bool {
+	return r.mayAsk || cli.IsDryRun(r.cmd) || r.options.discardEarlierRounds
+}
+
+// inspect skips an execution whose read is rejected, because Compensate reports its own error.
+func (r *compensationReview) inspect(ctx context.Context, page []*apiv1.Execution) error {
+	for one := range slices.Chunk(page, 1) {
+		if reply := sendEach(ctx, r.g, one, func(ctx context.Context, id string) (string, error) { return "", r.show(ctx, id) }); reply.err != nil {
+			return reply.err
 		}
-		earlier, others := possiblyValid(res)
-		if n.earlier, n.others = n.earlier+earlier, n.others+others; o.discardEarlierRounds && o.checkDiscard(res) == nil {
-			n.discarded += o.discarded(res)
-		}
-		if earlier+others == 0 && !cli.IsDryRun(cmd) || len(res.Compensations) == 0 { // A 0.4.0 node sends no list.
-			return nil
-		}
-		listed = true
-		return o.printCompensations(cmd.ErrOrStderr(), res)
-	})
-	if listed && cli.IsDryRun(cmd) {
-		fmt.Fprintln(cmd.ErrOrStderr(), "To choose among them, add --run NUMBERS or --dismiss NUMBERS.")
 	}
-	return n, err
+	return nil
+}
+
+func (r *compensationReview) show(ctx context.Context, id string) error {
+	res, err := r.client.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: id, Compensations: true})
+	if err != nil {
+		return err
+	}
+	o, n := r.options, &r.found
+	earlier, others := possiblyValid(res)
+	if n.earlier, n.others = n.earlier+earlier, n.others+others; o.discardEarlierRounds && o.checkDiscard(res) == nil {
+		n.discarded += o.discarded(res)
+	}
+	if earlier+others == 0 && !cli.IsDryRun(r.cmd) || len(res.Compensations) == 0 { // A 0.4.0 node sends no list.
+		return nil
+	}
+	r.listed = true
+	r.bar.clear()
+	return o.printCompensations(r.cmd.ErrOrStderr(), res)
+}
+
+func (r *compensationReview) confirm(inspected []*apiv1.Execution) (_ []*apiv1.Execution, err error) {
+	if r.listed && cli.IsDryRun(r.cmd) {
+		fmt.Fprintln(r.cmd.ErrOrStderr(), "To choose among them, add --run NUMBERS or --dismiss NUMBERS.")
+	}
+	if r.mayAsk {
+		err = r.options.ask(r.cmd, r.found)
+	}
+	r.found, r.listed = compensationCounts{}, false
+	return inspected, err
 }
 
 // ask lets a person confirm a command that undoes work that may still be valid, or that discards compensations.
@@ -242,7 +262,7 @@ func (o compensateOptions) ask(cmd *cobra.Command, n compensationCounts) error {
 		fmt.Fprintln(cmd.ErrOrStderr(), "warning: "+fsm.ValidWorkWarning(n.earlier, n.others))
 	}
 	if agreed, err := cli.Ask(cmd, question); !agreed {
-		return cmp.Or[error](err, &cli.CodedError{Code: cli.ExitFailed, Err: errors.New("nothing was changed")})
+		return cmp.Or(err, errDeclined)
 	}
 	return nil
 }

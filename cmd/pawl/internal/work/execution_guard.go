@@ -3,7 +3,6 @@ package work
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,7 +20,8 @@ func guardOperations(g *cli.Globals, verbs []*cobra.Command) []*cobra.Command {
 		goAhead := c.RunE
 		c.RunE = func(cmd *cobra.Command, ids []string) error {
 			mistaken := (len(ids) == 0) == (cli.FlagText(cmd, "query") == "") // the operation reports this error
-			if mistaken || !cli.IsDryRun(cmd) && cmd.Name() != "terminate" {
+			// A terminate with --query warns only after its first page, so that the lookup does not delay the selection.
+			if mistaken || !cli.IsDryRun(cmd) && (cmd.Name() != "terminate" || len(ids) == 0) {
 				return goAhead(cmd, ids)
 			}
 			answered := false
@@ -58,7 +58,7 @@ func dryRunOnOlderNodes(ctx context.Context, g *cli.Globals, cmd *cobra.Command,
 	if cmd.Flags().NArg() > 0 {
 		return true, cli.Refusalf("conflict", "dry-run: requires --query until all nodes are upgraded")
 	}
-	ids, err := SelectExecutions(ctx, c, cli.FlagText(cmd, "query"), cmd.Name() == "terminate" || cmd.Name() == "delete")
+	ids, err := SelectExecutions(cmd.Context(), g, c, cli.FlagText(cmd, "query"), cmd.Name() == "terminate" || cmd.Name() == "delete")
 	if err != nil {
 		return true, err
 	}
@@ -70,13 +70,13 @@ func dryRunOnOlderNodes(ctx context.Context, g *cli.Globals, cmd *cobra.Command,
 const warnWithin = 5 * time.Second
 
 // warnOfLostReasons warns that terminate, as in Conductor, also applies to failed executions. It checks
-// only the first MaxIDs/4 ids, which fit into a query.
+// only the first ids, which fit into a query.
 func warnOfLostReasons(ctx context.Context, cmd *cobra.Command, c *pawl.Client, ids []string) {
 	ctx, cancel := context.WithTimeout(ctx, warnWithin)
 	defer cancel()
 	which := cli.FlagText(cmd, "query")
 	if len(ids) > 0 {
-		which = "workflowId IN (" + strings.Join(cli.Distinct(ids[:min(len(ids), MaxIDs/4)], cli.QueryLiteral), ",") + ")"
+		which = queryForIDs(ids[:min(len(ids), maxIDsInQuery)])
 	}
 	// A failed lookup for a warning must not fail the command.
 	res, _ := c.Executions().List(ctx, &apiv1.ListExecutionsRequest{Query: "(" + which + ") AND status IN (FAILED, TIMED_OUT)", Limit: 1})

@@ -2,11 +2,9 @@ package work
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -196,9 +194,6 @@ func inputFlag(f *pflag.FlagSet, s *steering, usage string) {
 	f.StringVarP(&s.Input, "input", "i", "", usage+": a JSON object, @FILE, or - for standard input")
 }
 
-// taskPageSize is the largest page of a task search.
-const taskPageSize = 5000
-
 func retryNowOperation() verb {
 	return verb{
 		name: "retry-now", short: "End the retry delays of running executions",
@@ -217,55 +212,17 @@ func retryNowOperation() verb {
 	}
 }
 
-// waitingForRetry returns the executions in which a further attempt of a task type has not been dispatched yet.
-func waitingForRetry(ctx context.Context, c *pawl.Client, taskType string) (ids []string, err error) {
-	req := &apiv1.ListTasksRequest{Query: "status = SCHEDULED AND taskDefName = " + strconv.Quote(taskType), Limit: taskPageSize}
-	seen := map[string]bool{}
-	for {
-		page, err := c.Tasks().List(ctx, req)
-		if err != nil {
-			return nil, err
-		}
-		for _, found := range page.Tasks {
-			if id := cli.ExecutionOfTask(found.Task.Id); found.Task.Retry > 0 && found.Task.Started == nil && !found.Task.Parked && !seen[id] {
-				seen[id], ids = true, append(ids, id)
-			}
-		}
-		if len(ids) > MaxSelected {
-			return nil, cli.Usagef("task-type: more than %d executions wait for a retry; select fewer with --query, or shorten the retry delay of the task type", MaxSelected)
-		}
-		if req.Cursor = page.Next; req.Cursor == "" {
-			return ids, nil
-		}
-	}
-}
-
 // deleteTrees implements "execution delete --tree". It stops at the first tree that is refused.
-func deleteTrees(ctx context.Context, g *cli.Globals, cmd *cobra.Command, c *pawl.Client, roots []string, s *steering) (err error) {
-	if s.query != "" {
-		if roots, err = SelectExecutions(ctx, c, s.query, true); err != nil {
-			return err
-		}
-	}
+func deleteTrees(ctx context.Context, g *cli.Globals, cmd *cobra.Command, c *pawl.Client, roots *selection, s *steering) error {
 	total := &apiv1.DeleteExecutionTreeResponse{}
 	seen := map[string]bool{}
-	for i, root := range roots {
-		if seen[root] {
-			continue // An earlier tree contained it.
-		}
+	deleteTree := func(ctx context.Context, root string) error {
 		req := &apiv1.DeleteExecutionTreeRequest{ExecutionId: root, Force: s.Force, DryRun: s.DryRun, RequestId: s.RequestId}
-		if s.RequestId != "" && len(roots) > 1 {
-			req.RequestId = fmt.Sprintf("%x", sha256.Sum256([]byte(s.RequestId+root)))
+		if !s.single {
+			req.RequestId = requestIDFor(s.RequestId, root)
 		}
-		call, cancel := context.WithTimeout(cmd.Context(), g.Timeout) // The timeout applies to each tree.
-		res, err := c.Executions().DeleteTree(call, req)
-		cancel()
-		switch {
-		case s.query != "" && errors.Is(err, pawl.ErrNotFound):
-			continue // It was deleted after the query had selected it.
-		case err != nil && i > 0 && !s.DryRun:
-			return fmt.Errorf("stopped at %s after deleting %s: %w", root, cli.Count(int(total.Deleted), "execution"), err)
-		case err != nil:
+		res, err := c.Executions().DeleteTree(ctx, req)
+		if err != nil {
 			return err
 		}
 		total.Deleted, total.Position = total.Deleted+res.Deleted, res.Position
@@ -276,8 +233,37 @@ func deleteTrees(ctx context.Context, g *cli.Globals, cmd *cobra.Command, c *paw
 			}
 			seen[id], total.ExecutionIds = true, append(total.ExecutionIds, id)
 		}
+		return nil
 	}
+	bar := newProgressBar(g, cmd, roots)
+	stop := bar.start(ctx)
+	defer stop()
+	for done := 0; !roots.exhausted; {
+		page, err := roots.next(ctx, g)
+		if err != nil {
+			return explainStoppedTrees(err, "the next page", total, s)
+		}
+		for _, root := range idsOf(page) {
+			bar.draw("", done)
+			if done++; seen[root] {
+				continue // An earlier tree contained it.
+			}
+			err := g.WithTimeout(ctx, func(ctx context.Context) error { return deleteTree(ctx, root) })
+			if err != nil && (s.query == "" || !errors.Is(err, pawl.ErrNotFound)) { // It may have been deleted since the query selected it.
+				return explainStoppedTrees(err, root, total, s)
+			}
+		}
+	}
+	bar.clear()
 	return cli.PrintResult(g, cmd, total, describeDeletedTrees(total, s.DryRun))
+}
+
+// explainStoppedTrees adds the number of deleted executions to an error.
+func explainStoppedTrees(err error, at string, total *apiv1.DeleteExecutionTreeResponse, s *steering) error {
+	if total.Deleted == 0 || s.DryRun {
+		return err
+	}
+	return &cli.CodedError{Code: cli.ExitCode(err), Err: fmt.Errorf("stopped at %s after deleting %s: %w", at, cli.Count(int(total.Deleted), "execution"), err)}
 }
 
 func describeDeletedTrees(res *apiv1.DeleteExecutionTreeResponse, dryRun bool) string {

@@ -49,85 +49,86 @@ var planOutcomes = map[apiv1.PlannedCall_Outcome]string{
 	apiv1.PlannedCall_NOT_STARTED: "not started",
 }
 
-// printRepairPreview prints the plans and the other warnings of a dry run, and returns the plans.
-func printRepairPreview(cmd *cobra.Command, results []*apiv1.BulkResult) (plans []*apiv1.RepairPlan) {
-	for _, r := range results {
-		if r.Plan != nil {
-			plans = append(plans, r.Plan)
-		}
-	}
-	printPlans(cmd.ErrOrStderr(), plans, "execution")
-	printResultWarnings(cmd, results, func(r *apiv1.BulkResult) string {
-		return strings.TrimLeft(strings.TrimRight(strings.Replace(r.Warning, r.Plan.GetSummary(), "", 1), "; "), ".; ")
-	})
-	return plans
+// planSum adds up any number of plans. Its size depends only on the number of distinct steps.
+type planSum struct {
+	first           *apiv1.RepairPlan
+	count, risky    int
+	incomplete      bool
+	groups          []*apiv1.RepairGroup
+	groupByKey      map[string]*apiv1.RepairGroup
+	warnings, notes []string
 }
 
-// printPlans prints one plan, or the sum of several. The noun describes their executions.
-func printPlans(out io.Writer, plans []*apiv1.RepairPlan, noun string) {
-	if len(plans) == 0 {
-		return
+func (s *planSum) add(p *apiv1.RepairPlan) {
+	if s.count++; s.count == 1 {
+		s.first, s.groupByKey = p, map[string]*apiv1.RepairGroup{}
 	}
-	subject := noun + " " + plans[0].ExecutionId
-	if len(plans) > 1 {
-		subject = cli.Count(len(plans), noun)
+	if p.NeedsConfirmation || len(p.Warnings) > 0 {
+		s.risky++
 	}
-	fmt.Fprintf(out, "Plan for %s:\n", subject)
-	groups, notes := mergePlans(plans), mergeNotes(plans)
-	if len(groups) == 0 { // no call is affected, or the caller may not read the calls
-		fmt.Fprintln(out, "  "+cli.InLine(plans[0].Summary))
-		notes = slices.DeleteFunc(notes, func(note string) bool { return slices.Contains(plans[0].Notes, note) }) // The summary includes them.
-	}
-	printPlanGroups(out, groups)
-	for _, note := range notes {
-		mark, label := "  ", "Note: "
-		if slices.ContainsFunc(plans, func(p *apiv1.RepairPlan) bool { return slices.Contains(p.Warnings, note) }) {
-			mark, label = "! ", "Warning: "
+	s.incomplete = s.incomplete || p.Incomplete
+	s.warnings, s.notes = appendNotes(s.warnings, p.Warnings), appendNotes(s.notes, p.Notes)
+	for _, g := range p.Groups {
+		key := fmt.Sprintf("%d %q %q %t %t", g.Action, g.Definition, g.Name, g.NeedsConfirmation, g.Strict)
+		sum := s.groupByKey[key]
+		if sum == nil {
+			sum = &apiv1.RepairGroup{Action: g.Action, Definition: g.Definition, Name: g.Name, NeedsConfirmation: g.NeedsConfirmation, Strict: g.Strict}
+			s.groupByKey[key], s.groups = sum, append(s.groups, sum)
 		}
-		fmt.Fprintln(out, mark+cli.Wrap(label+cli.InLine(note), 2, cli.TerminalWidth(out)))
+		if sum.Count += g.Count; s.count == 1 {
+			sum.Calls = append(sum.Calls, g.Calls...)
+		}
 	}
-	if slices.ContainsFunc(plans, (*apiv1.RepairPlan).GetIncomplete) {
-		fmt.Fprintln(out, "  The repair affects more calls than this plan lists.")
+	if s.count == 2 { // Only a single plan lists its calls.
+		for _, g := range s.groups {
+			g.Calls = nil
+		}
 	}
-	risky := len(slices.DeleteFunc(slices.Clone(plans), func(p *apiv1.RepairPlan) bool { return !p.NeedsConfirmation && len(p.Warnings) == 0 }))
-	if risky > 0 && risky < len(plans) {
-		fmt.Fprintf(out, "Confirmation is needed for %d of these executions.\n", risky)
-	}
-	fmt.Fprintln(out)
 }
 
-// mergeNotes returns the distinct notes of the plans. Warnings come first, so that the limit omits them last.
-func mergeNotes(plans []*apiv1.RepairPlan) (notes []string) {
-	for _, notesOf := range []func(*apiv1.RepairPlan) []string{(*apiv1.RepairPlan).GetWarnings, (*apiv1.RepairPlan).GetNotes} {
-		for _, p := range plans {
-			for _, note := range notesOf(p) {
-				if !slices.Contains(notes, note) && len(notes) < maxShownExecutions {
-					notes = append(notes, note)
-				}
-			}
+// appendNotes appends the notes that are new, up to the number that is shown.
+func appendNotes(notes, more []string) []string {
+	for _, note := range more {
+		if len(notes) < maxShownExecutions && !slices.Contains(notes, note) {
+			notes = append(notes, note)
 		}
 	}
 	return notes
 }
 
-// mergePlans adds up the equal groups of the plans. Groups that need confirmation come last, next to the question.
-func mergePlans(plans []*apiv1.RepairPlan) (groups []*apiv1.RepairGroup) {
-	known := map[string]*apiv1.RepairGroup{}
-	for _, p := range plans {
-		for _, g := range p.Groups {
-			key := fmt.Sprintf("%d %q %q %t %t", g.Action, g.Definition, g.Name, g.NeedsConfirmation, g.Strict)
-			sum := known[key]
-			if sum == nil {
-				sum = &apiv1.RepairGroup{Action: g.Action, Definition: g.Definition, Name: g.Name, NeedsConfirmation: g.NeedsConfirmation, Strict: g.Strict}
-				known[key], groups = sum, append(groups, sum)
-			}
-			if sum.Count += g.Count; len(plans) == 1 {
-				sum.Calls = append(sum.Calls, g.Calls...)
-			}
-		}
+// print prints one plan, or the sum of several. The noun describes their executions.
+func (s *planSum) print(out io.Writer, noun string) {
+	if s.count == 0 {
+		return
 	}
-	slices.SortStableFunc(groups, func(a, b *apiv1.RepairGroup) int { return cmp.Compare(planOrder(a), planOrder(b)) })
-	return groups
+	subject := noun + " " + s.first.ExecutionId
+	if s.count > 1 {
+		subject = cli.Count(s.count, noun)
+	}
+	fmt.Fprintf(out, "Plan for %s:\n", subject)
+	// Warnings come first, so that the limit omits them last.
+	notes := appendNotes(slices.Clone(s.warnings), s.notes)
+	if len(s.groups) == 0 { // no call is affected, or the caller may not read the calls
+		fmt.Fprintln(out, "  "+cli.InLine(s.first.Summary))
+		notes = slices.DeleteFunc(notes, func(note string) bool { return slices.Contains(s.first.Notes, note) }) // The summary includes them.
+	}
+	// Groups that need confirmation come last, next to the question.
+	slices.SortStableFunc(s.groups, func(a, b *apiv1.RepairGroup) int { return cmp.Compare(planOrder(a), planOrder(b)) })
+	printPlanGroups(out, s.groups)
+	for _, note := range notes {
+		mark, label := "  ", "Note: "
+		if slices.Contains(s.warnings, note) {
+			mark, label = "! ", "Warning: "
+		}
+		fmt.Fprintln(out, mark+cli.Wrap(label+cli.InLine(note), 2, cli.TerminalWidth(out)))
+	}
+	if s.incomplete {
+		fmt.Fprintln(out, "  The repair affects more calls than this plan lists.")
+	}
+	if s.risky > 0 && s.risky < s.count {
+		fmt.Fprintf(out, "Confirmation is needed for %d of these executions.\n", s.risky)
+	}
+	fmt.Fprintln(out)
 }
 
 func planOrder(g *apiv1.RepairGroup) int {
@@ -190,33 +191,18 @@ func plannedRefs(g *apiv1.RepairGroup) string {
 	return text
 }
 
-// printResultWarnings prints the warning that text returns for each result, if it is not empty.
-func printResultWarnings(cmd *cobra.Command, results []*apiv1.BulkResult, text func(*apiv1.BulkResult) string) {
-	warned := slices.DeleteFunc(slices.Clone(results), func(r *apiv1.BulkResult) bool { return text(r) == "" })
-	for _, r := range warned[:min(len(warned), maxShownExecutions)] {
-		warning := text(r)
-		if len(results) > 1 && !strings.Contains(warning, r.ExecutionId) {
-			warning += " (execution " + r.ExecutionId + ")"
-		}
-		fmt.Fprintln(cmd.ErrOrStderr(), "warning: "+cli.InLine(warning))
-	}
-	if more := len(warned) - maxShownExecutions; more > 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: there are also warnings for %s\n", cli.Count(more, "more execution"))
-	}
-}
-
 // printConfirmCommands prints the command that accepts each plan.
-func printConfirmCommands(cmd *cobra.Command, command string, plans []*apiv1.RepairPlan) {
-	if len(plans) == 0 {
+func printConfirmCommands(cmd *cobra.Command, command string, plans firstFew[*apiv1.RepairPlan]) {
+	if len(plans.items) == 0 {
 		return
 	}
 	out := cmd.ErrOrStderr()
 	fmt.Fprintln(out, "To confirm this plan, run:")
-	for _, p := range plans[:min(len(plans), maxShownExecutions)] {
+	for _, p := range plans.items {
 		fmt.Fprintln(out, "  "+ConfirmCommand(cmd, command, p))
 	}
-	if more := len(plans) - maxShownExecutions; more > 0 {
-		fmt.Fprintf(out, "  and %d more; --dry-run -o json prints every plan with its digest\n", more)
+	if plans.more > 0 {
+		fmt.Fprintf(out, "  and %d more; --dry-run -o json prints every plan with its digest\n", plans.more)
 	}
 	fmt.Fprintln(out)
 }
@@ -240,12 +226,14 @@ func (e *UnconfirmedError) Unwrap() error { return e.error }
 
 // Print replaces the server's message, because the server does not know the flags of the command.
 func (e *UnconfirmedError) Print(cmd *cobra.Command) {
-	plans, reason := []*apiv1.RepairPlan{e.Plan}, "the plan needs confirmation"
+	reason := "the plan needs confirmation"
 	if e.changed {
 		reason = "the plan differs from the one that was confirmed"
 	}
-	printPlans(cmd.ErrOrStderr(), plans, "execution")
-	printConfirmCommands(cmd, e.Command, plans)
+	var plan planSum
+	plan.add(e.Plan)
+	plan.print(cmd.ErrOrStderr(), "execution")
+	printConfirmCommands(cmd, e.Command, firstFew[*apiv1.RepairPlan]{items: []*apiv1.RepairPlan{e.Plan}})
 	fmt.Fprintf(cmd.ErrOrStderr(), "pawl: %s, so nothing was changed (conflict)\n", reason)
 }
 

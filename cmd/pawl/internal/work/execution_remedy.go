@@ -185,16 +185,14 @@ func printSkippedCalls(cmd *cobra.Command, skipped []*apiv1.WaitReason) {
 	}
 }
 
-// skippedCallsOf returns the calls that a bulk retry has skipped in its first executions. It reads them with dry runs,
+// skippedCallsOf returns the calls that a bulk retry has skipped in some executions. It reads them with dry runs,
 // and ignores errors, because the warnings have already named the executions.
-func skippedCallsOf(ctx context.Context, c *pawl.Client, results []*apiv1.BulkResult) (skipped []*apiv1.WaitReason) {
-	requests, seen := 0, map[string]bool{}
-	for _, r := range results {
-		if !hasSkippedCalls(r) || requests == maxShownExecutions {
-			continue
-		}
-		requests++
-		res, _ := c.Executions().Retry(ctx, &apiv1.RetryExecutionRequest{ExecutionId: r.ExecutionId, DryRun: true})
+func skippedCallsOf(ctx context.Context, g *cli.Globals, c *pawl.Client, ids []string) (skipped []*apiv1.WaitReason) {
+	ctx, cancel := context.WithTimeout(ctx, g.Timeout)
+	defer cancel()
+	seen := map[string]bool{}
+	for _, id := range ids {
+		res, _ := c.Executions().Retry(ctx, &apiv1.RetryExecutionRequest{ExecutionId: id, DryRun: true})
 		for _, call := range res.GetSkipped() {
 			if !seen[call.TaskId] { // A parent also reports the calls of its children.
 				seen[call.TaskId], skipped = true, append(skipped, call)

@@ -1,9 +1,10 @@
 package work
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -38,8 +39,10 @@ type repairOptions struct {
 	digest string
 	// command is the command line without the execution and the digest.
 	command string
-	// previewed holds the executions that the user has reviewed. It replaces the query, whose result may change.
-	previewed []string
+	// digests holds the accepted plans of a bulk operation, by execution.
+	digests map[string]string
+	// previewed is true once the user has seen the plans.
+	previewed bool
 }
 
 // isRepair reports whether the operation has a repair plan.
@@ -84,112 +87,141 @@ func (s *steering) prepareRepair(g *cli.Globals, cmd *cobra.Command, ids []strin
 	})
 }
 
-// confirmRepair shows the plan to a user at a terminal, and asks if it needs confirmation or has a warning.
-// With --yes the command behaves as in a script, so it never sends the digest of a plan that nobody has seen.
-func (v verb) confirmRepair(g *cli.Globals, cmd *cobra.Command, ids []string, s *steering) error {
+// repairReview shows the plans to a user at a terminal, and asks if any needs confirmation or has a warning.
+type repairReview struct {
+	g         *cli.Globals
+	cmd       *cobra.Command
+	client    *pawl.Client
+	operation verb
+	options   *steering
+
+	// checked is true once the cluster has been asked whether it has dry runs.
+	checked, hasDryRun bool
+
+	// The other fields describe the executions since the last question.
+	notes       resultNotes
+	safe, risky []string
+	digests     map[string]string
+}
+
+// newRepairReview returns nil if the command asks no questions. With --yes the command behaves as in a script, so it
+// never sends the digest of a plan that nobody has seen.
+func (v verb) newRepairReview(g *cli.Globals, cmd *cobra.Command, c *pawl.Client, s *steering) reviewer {
 	if !v.isRepair() || s.DryRun || s.yes || s.digest != "" || g.JSON() || !cli.InputIsTerminal(cmd) || !cli.IsTerminal(cmd.ErrOrStderr()) {
 		return nil
 	}
-	var results []*apiv1.BulkResult
-	err := g.Call(cmd, func(ctx context.Context, c *pawl.Client) error {
-		hasPlans, err := cli.HasFeature(ctx, c, repairsFeature)
-		if err == nil {
-			results, err = v.previewRepair(ctx, c, ids, s)
-		}
-		s.RequireConfirmation = hasPlans
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	for _, r := range results {
-		if hasSkippedCalls(r) { // Skipping needs no confirmation, and the retry itself reports the calls.
-			r.Warning = ""
-		}
-	}
-	printRepairPreview(cmd, results)
-	return v.askToRepair(cmd, results, s)
+	return &repairReview{g: g, cmd: cmd, client: c, operation: v, options: s, digests: map[string]string{}}
 }
 
-// previewRepair returns the results of a dry run, or none if the cluster does not support it.
-func (v verb) previewRepair(ctx context.Context, c *pawl.Client, ids []string, s *steering) ([]*apiv1.BulkResult, error) {
-	st, err := c.Cluster().Status(ctx, &apiv1.ClusterStatusRequest{})
-	if err != nil || !st.Restricted && st.StateVersion < uint32(fsm.InterventionsRecorded) { // an older node would ignore dry_run
+// needs is false for the retry of forward-only executions, which has no plan.
+func (r *repairReview) needs(page []*apiv1.Execution) bool {
+	return r.operation.kind != apiv1.BulkExecutionsRequest_RETRY || slices.ContainsFunc(page, func(e *apiv1.Execution) bool { return !e.ForwardOnly })
+}
+
+func (r *repairReview) inspect(ctx context.Context, page []*apiv1.Execution) error {
+	results, err := r.dryRun(ctx, page)
+	for _, result := range results {
+		if hasSkippedCalls(result) { // Skipping needs no confirmation, and the retry itself reports the calls.
+			result.Warning = ""
+		}
+		if result.Plan.GetNeedsConfirmation() && r.options.RequireConfirmation {
+			r.digests[result.ExecutionId] = result.Plan.Digest
+		}
+		if result.Plan.GetNeedsConfirmation() || result.Warning != "" {
+			r.risky = append(r.risky, result.ExecutionId)
+		} else if result.Error == nil {
+			r.safe = append(r.safe, result.ExecutionId)
+		}
+		r.notes.addPreview(result)
+	}
+	return err
+}
+
+// dryRun returns no results if the cluster does not support dry runs.
+func (r *repairReview) dryRun(ctx context.Context, page []*apiv1.Execution) ([]*apiv1.BulkResult, error) {
+	if err := r.checkCluster(ctx); err != nil || !r.hasDryRun {
 		return nil, err
 	}
-	if s.query != "" {
-		if ids, err = SelectExecutions(ctx, c, s.query, v.oldest); err != nil {
-			return nil, err
-		}
-	}
-	requestID := s.RequestId
-	s.DryRun, s.RequestId, s.previewed = true, "", ids
+	s, requestID := r.options, r.options.RequestId
+	s.DryRun, s.RequestId, s.digests, s.previewed = true, "", nil, true
 	defer func() { s.DryRun, s.RequestId = false, requestID }()
-	res, err := v.send(ctx, c, ids, s)
-	if requestID != "" && cli.ExitCode(err) == cli.ExitRefused { // a repeated request must still get its first response
+	reply := r.operation.send(ctx, r.g, r.client, page, s, "")
+	if requestID != "" && cli.ExitCode(reply.err) == cli.ExitRefused { // A repeated request must still get its first response.
 		return nil, nil
 	}
-	return res.GetResults(), err
+	return reply.results, reply.err
 }
 
-// askToRepair asks about the results that need confirmation, and stores the answer in s.
-func (v verb) askToRepair(cmd *cobra.Command, results []*apiv1.BulkResult, s *steering) error {
-	var safe, risky []string
-	digests := map[string]string{}
-	for _, r := range results {
-		if r.Plan.GetNeedsConfirmation() && s.RequireConfirmation {
-			digests[r.ExecutionId] = r.Plan.Digest
-		}
-		if r.Plan.GetNeedsConfirmation() || r.Warning != "" {
-			risky = append(risky, r.ExecutionId)
-		} else if r.Error == nil {
-			safe = append(safe, r.ExecutionId)
-		}
+func (r *repairReview) checkCluster(ctx context.Context) error {
+	if r.checked {
+		return nil
 	}
+	r.checked = true
+	return r.g.WithTimeout(ctx, func(ctx context.Context) (err error) {
+		if r.options.RequireConfirmation, err = cli.HasFeature(ctx, r.client, repairsFeature); err != nil {
+			return err
+		}
+		st, err := r.client.Cluster().Status(ctx, &apiv1.ClusterStatusRequest{})
+		r.hasDryRun = st.GetRestricted() || st.GetStateVersion() >= uint32(fsm.InterventionsRecorded) // An older node would ignore dry_run.
+		return err
+	})
+}
+
+func (r *repairReview) confirm(inspected []*apiv1.Execution) ([]*apiv1.Execution, error) {
+	s, name, safe, risky, digests := r.options, r.operation.name, r.safe, r.risky, r.digests
+	r.notes.printPlansAndWarnings(r.cmd)
+	r.notes, r.safe, r.risky, r.digests, s.warned = resultNotes{}, nil, nil, map[string]string{}, false
 	if len(risky) == 0 {
-		return nil
+		return inspected, nil
 	}
-	agreed, err := cli.Ask(cmd, fmt.Sprintf("%s %s anyway?", v.name, cli.Count(len(safe)+len(risky), "execution")))
+	agreed, err := cli.Ask(r.cmd, fmt.Sprintf("%s %s anyway?", name, cli.Count(len(safe)+len(risky), "execution")))
 	if agreed {
-		s.Confirm, s.digest, s.warned = digests, digests[risky[0]], true
-		return nil
+		if s.digests, s.warned = digests, true; s.single {
+			s.digest = digests[risky[0]]
+		}
+		return inspected, nil
 	}
 	if err == nil && len(safe) > 0 {
-		agreed, err = cli.Ask(cmd, fmt.Sprintf("%s only the %s for which no confirmation is needed?", v.name, cli.Count(len(safe), "execution")))
-	}
-	if err != nil {
-		return err
+		agreed, err = cli.Ask(r.cmd, fmt.Sprintf("%s only the %s for which no confirmation is needed?", name, cli.Count(len(safe), "execution")))
 	}
 	if !agreed {
-		return &cli.CodedError{Code: cli.ExitFailed, Err: errors.New("nothing was changed")}
+		return nil, cmp.Or(err, errDeclined)
 	}
 	for _, id := range risky {
-		fmt.Fprintln(cmd.ErrOrStderr(), "skipped "+id)
+		fmt.Fprintln(r.cmd.ErrOrStderr(), "skipped "+id)
 	}
-	s.previewed = safe
-	return nil
+	slices.Sort(safe)
+	return slices.DeleteFunc(inspected, func(e *apiv1.Execution) bool { _, found := slices.BinarySearch(safe, e.Id); return !found }), nil
 }
 
-// send applies the operation with Bulk. The dry run of a single repair uses the repair's own RPC if the cluster
-// supports that, because Bulk lacks some options and skips a child whose failure its parent has handled.
-func (v verb) send(ctx context.Context, c *pawl.Client, ids []string, s *steering) (*apiv1.BulkExecutionsResponse, error) {
-	if !v.isRepair() || !s.DryRun || len(ids) != 1 || s.query != "" {
-		return bulk(ctx, c, ids, s)
+// finishedWarning replaces the rejection of a retry that is no longer needed.
+const finishedWarning = "the execution finished after it was selected, so it needs no retry"
+
+// acceptFinished turns a rejected retry into a success if the execution has finished since the query selected it. A
+// classic execution must have completed, because it still needs the retry if it has failed. The rejections remain if
+// the lookup fails.
+func acceptFinished(ctx context.Context, g *cli.Globals, c *pawl.Client, batch []*apiv1.Execution, results []*apiv1.BulkResult) {
+	rejected := map[string]*apiv1.BulkResult{}
+	wasOpen := map[string]bool{}
+	for i, r := range results {
+		switch status := batch[i].Status; {
+		case r.Error == nil, status == apiv1.Execution_STATUS_UNSPECIFIED, status == apiv1.Execution_COMPLETED:
+		case r.Error.Code == string(fsm.NotFound) && status < apiv1.Execution_COMPLETED: // It has finished and expired.
+			r.Error, r.Warning = nil, finishedWarning
+		case r.Error.Code == string(fsm.Conflict), r.Error.Code == string(fsm.NothingToRetry):
+			rejected[r.ExecutionId], wasOpen[r.ExecutionId] = r, status < apiv1.Execution_COMPLETED
+		}
 	}
-	res := &apiv1.BulkExecutionsResponse{}
-	hasPlans, err := cli.HasFeature(ctx, c, repairsFeature)
-	if err != nil {
-		return res, err
+	for ids := range slices.Chunk(slices.Sorted(maps.Keys(rejected)), maxIDsInQuery) {
+		ctx, cancel := context.WithTimeout(ctx, g.Timeout)
+		res, _ := c.Executions().List(ctx, &apiv1.ListExecutionsRequest{Query: queryForIDs(ids), Limit: maxIDsInQuery})
+		cancel()
+		for _, e := range res.GetExecutions() {
+			if r := rejected[e.Id]; r != nil && (e.Status == apiv1.Execution_COMPLETED || e.Status > apiv1.Execution_COMPLETED && e.ForwardOnly && wasOpen[e.Id]) {
+				r.Error, r.Warning = nil, finishedWarning
+			}
+		}
 	}
-	if !hasPlans && !v.tries { // an older node would ignore dry_run and make the change
-		return bulk(ctx, c, ids, s)
-	}
-	one, err := v.one(ctx, c.Executions(), ids[0], s)
-	if err != nil {
-		return res, s.explainUnconfirmed(err)
-	}
-	res.Results, res.Position = []*apiv1.BulkResult{asBulkResult(ids[0], one)}, one.(interface{ GetPosition() string }).GetPosition()
-	return res, nil
 }
 
 // asBulkResult returns the plan and the warning of a response for one execution.
@@ -216,31 +248,4 @@ func digestsOf(ids []string, all map[string]string) map[string]string {
 		}
 	}
 	return digests
-}
-
-// printPlansAndWarnings reports on standard error the plans of a dry run, or the warnings and skipped plans of a change.
-func (s *steering) printPlansAndWarnings(g *cli.Globals, cmd *cobra.Command, results ...*apiv1.BulkResult) {
-	var plans []*apiv1.RepairPlan
-	if s.DryRun && !g.JSON() {
-		plans = slices.DeleteFunc(printRepairPreview(cmd, results), func(p *apiv1.RepairPlan) bool { return !p.NeedsConfirmation })
-		printConfirmCommands(cmd, s.command, plans)
-		return
-	}
-	if !s.warned {
-		printResultWarnings(cmd, results, (*apiv1.BulkResult).GetWarning)
-	}
-	var unreported []*apiv1.RepairPlan // neither a preview nor a warning has shown their notes
-	for _, r := range results {
-		if r.Plan != nil && !r.Plan.NeedsConfirmation && len(r.Plan.Warnings) == 0 && s.previewed == nil {
-			unreported = append(unreported, r.Plan)
-		}
-		if p := r.Error.GetPlan(); p != nil && !g.JSON() {
-			plans = append(plans, p)
-		}
-	}
-	for _, note := range mergeNotes(unreported) {
-		fmt.Fprintln(cmd.ErrOrStderr(), "note: "+cli.InLine(note))
-	}
-	printPlans(cmd.ErrOrStderr(), plans, "skipped execution")
-	printConfirmCommands(cmd, s.command, plans)
 }

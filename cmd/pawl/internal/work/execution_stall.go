@@ -102,16 +102,10 @@ func checkForceIsSupported(ctx context.Context, c *pawl.Client) error {
 	return err
 }
 
-// forceCancelEach cancels executions one at a time, because Bulk cannot force a cancellation.
-func forceCancelEach(ctx context.Context, c *pawl.Client, ids []string, s *steering) (*apiv1.BulkExecutionsResponse, error) {
-	warnings := map[string]string{}
-	all, err := oneAtATime(ctx, ids, func(id string) error {
+// forceCancelEach sends one request for each execution, because Bulk cannot force a cancellation.
+func forceCancelEach(ctx context.Context, g *cli.Globals, c *pawl.Client, batch []*apiv1.Execution, s *steering) bulkReply {
+	return sendEach(ctx, g, batch, func(ctx context.Context, id string) (warning string, _ error) {
 		res, err := c.Executions().Cancel(ctx, &apiv1.CancelExecutionRequest{ExecutionId: id, Reason: s.Reason, RequestId: requestIDFor(s.RequestId, id), Force: true})
-		warnings[id] = res.GetWarning()
-		return err
+		return res.GetWarning(), err
 	})
-	for _, r := range all.Results {
-		r.Warning = warnings[r.ExecutionId]
-	}
-	return all, err
 }
