@@ -90,7 +90,7 @@ func (h *host) addedLocked() []fsm.SlotGroup {
 
 func (st *stream) groupWithQueues() fsm.SlotGroup {
 	return fsm.SlotGroup{Stream: st.group, Worker: st.worker, Queues: st.offered, Once: st.once, Number: st.number, Owner: st.owner, Lease: st.lease,
-		Functions: st.functions}
+		Functions: st.functions, Capacity: st.slots}
 }
 
 func (o *outbox) empty() bool {

@@ -31,6 +31,7 @@ type books struct {
 	polled   []*queue // have unseen set
 	backlogs []*queue // have tracked set
 	time     pacing
+	stalled  map[fsm.ExecID][]stalledLease
 
 	hints  hints
 	starts starts
@@ -81,6 +82,7 @@ func (b *books) clearLocked() {
 	b.matchable, b.notes, b.polled, b.backlogs = nil, nil, nil, nil
 	b.stamps = map[*fsm.Offer]struct{}{}
 	b.time = pacing{}
+	b.stalled = map[fsm.ExecID][]stalledLease{}
 }
 
 func (b *books) takeNotesLocked() []note {
@@ -129,6 +131,7 @@ func (b *books) lead(term uint64, v fsm.View) []note {
 // readLocked takes over what a View counts. Slots stay.
 func (b *books) readLocked(v fsm.View) {
 	b.from = v.Index()
+	b.resetStalledLocked()
 	for _, q := range b.queues {
 		q.ready, q.begun, q.backlog = 0, 0, false
 		q.setCallers(nil)
@@ -399,7 +402,8 @@ func (b *books) addLocked(nb *nodeBook, sg *fsm.SlotGroup) bool {
 
 func (b *books) groupLocked(nb *nodeBook, sg *fsm.SlotGroup) *group {
 	queues := sg.Queues[:min(len(sg.Queues), fsm.MaxQueuesPerWorker)]
-	g := &group{node: nb, id: sg.Stream, worker: sg.Worker, owner: sg.Owner, number: sg.Number, lease: sg.Lease, once: sg.Once, members: make([]member, len(queues))}
+	g := &group{node: nb, id: sg.Stream, worker: sg.Worker, owner: sg.Owner, number: sg.Number, lease: sg.Lease, once: sg.Once,
+		capacity: sg.Capacity, members: make([]member, len(queues))}
 	for i, name := range queues {
 		g.members[i] = b.queueLocked(name).join(g, sg.Functions)
 	}
@@ -568,13 +572,18 @@ func (b *books) observe(index uint64, a *fsm.Applied) (leading bool, notes []not
 	for _, p := range a.Permits {
 		b.kindLocked(p.Type).free = p.Free
 	}
+	b.endStalledLocked(a.Events)
 	for i := range a.Grants {
 		if s := b.slotLocked(a.Grants[i].Slot); s != nil && s.state == slotOffered {
 			q := b.landLocked(s)
-			if q.kind != nil {
+			if q.leasedAt = index; q.kind != nil {
 				q.kind.leasedAt = index
 			}
+			if a.Grants[i].Stalled {
+				b.countStalledLocked(a.Grants[i].Task, s.g)
+			}
 			b.usedLocked(s)
+			b.reconsiderLocked(s.g)
 			b.checkLocked(q)
 		}
 	}

@@ -52,6 +52,7 @@ type stream struct {
 	lease  fsm.LeaseRequest
 	queues []fsm.Queue
 	once   bool
+	slots  int    // see fsm.SlotGroup.Capacity
 	bytes  int    // see specBytes
 	handed *speed // polls of one worker and queue share it
 
@@ -153,7 +154,7 @@ func (h *host) park(ctx context.Context, sp fsm.SlotSpec) (*stream, error) {
 	h.lastStream++
 	st := &stream{
 		id: h.lastStream, worker: sp.Worker, owner: sp.Owner, number: sp.Number, queues: append([]fsm.Queue(nil), sp.Queues...), once: sp.Once,
-		lease: sp.Lease, functions: sp.Functions, shared: sp.Shared, open: map[uint64]struct{}{}, leases: map[fsm.TaskID]*holding{},
+		slots: sp.Credit + sp.Busy, lease: sp.Lease, functions: sp.Functions, shared: sp.Shared, open: map[uint64]struct{}{}, leases: map[fsm.TaskID]*holding{},
 	}
 	st.group, st.offered = st.id, st.queues
 	if sp.Once {

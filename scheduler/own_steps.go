@@ -8,13 +8,14 @@ import (
 )
 
 // State leases a function's own step only to a worker of that function, or to a worker without functions. The leader
-// counts these tasks for each caller, so that it offers only slots that can take them.
+// counts these tasks for each caller, so that it offers only slots that can take them. It counts the retries of stalled
+// calls in the same way; see stalled_retries.go.
 
 // maxIdleCallers limits the callers that a queue remembers although they have no task. An offer also lists them, so
 // that a task can be leased in the entry that makes it ready.
 const maxIdleCallers = 16
 
-// caller holds the counts for the own steps of one function in one queue.
+// caller holds the counts for the own steps of one function in one queue, or for stalled retries.
 type caller struct {
 	fsm.CallerReady
 	pollTimes
@@ -25,10 +26,10 @@ type caller struct {
 // setCallers applies fsm.QueueReady.Callers.
 func (q *queue) setCallers(ready []fsm.CallerReady) {
 	for _, c := range q.callers {
-		c.CallerReady, c.waiting = fsm.CallerReady{Caller: c.Caller}, false
+		c.CallerReady, c.waiting = fsm.CallerReady{Caller: c.Caller, Stalled: c.Stalled}, false
 	}
 	for _, r := range ready {
-		i := slices.IndexFunc(q.callers, func(c *caller) bool { return c.Caller == r.Caller })
+		i := slices.IndexFunc(q.callers, func(c *caller) bool { return c.Caller == r.Caller && c.Stalled == r.Stalled })
 		if i < 0 {
 			i, q.callers = len(q.callers), append(q.callers, &caller{})
 		}
@@ -55,16 +56,29 @@ func (q *queue) unrestricted() (ready, flying int) {
 	return ready, flying
 }
 
-// demand returns the number of tasks that have no offer yet, and that the workers of a ring may run.
-func (q *queue) demand(r *ring) int {
+// demand returns the number of tasks that have no offer yet, and that a member may take.
+func (q *queue) demand(m *member) int {
+	ordinary, stalled := q.demandOf(m.ring)
+	if stalled > 0 && m.g.takesStalled() {
+		return ordinary + stalled
+	}
+	return ordinary
+}
+
+// demandOf counts the tasks that have no offer yet, and that the workers of a ring may run.
+func (q *queue) demandOf(r *ring) (ordinary, stalled int) {
 	ready, flying := q.unrestricted()
-	n := max(0, ready-flying)
+	ordinary = max(0, ready-flying)
 	for _, c := range q.callers {
-		if c.Ready > c.flying && r.serves(c.Caller) {
-			n += c.Ready - c.flying
+		switch {
+		case c.Ready <= c.flying || !r.serves(c.Caller):
+		case c.Stalled:
+			stalled += c.Ready - c.flying
+		default:
+			ordinary += c.Ready - c.flying
 		}
 	}
-	return n
+	return ordinary, stalled
 }
 
 // needed returns the next member that has a free slot for a waiting task, or nil.
@@ -72,7 +86,15 @@ func (q *queue) needed() *member {
 	if q.ready == 0 {
 		return nil
 	}
-	return q.headOf(func(r *ring) bool { return q.demand(r) > 0 })
+	return q.earliest(func(r *ring) *member {
+		switch ordinary, stalled := q.demandOf(r); {
+		case ordinary > 0:
+			return r.head()
+		case stalled > 0:
+			return r.headForStalled()
+		}
+		return nil
+	})
 }
 
 // likely returns the best member for a task that is not ready yet, or nil. It prefers the workers of callers
@@ -93,6 +115,11 @@ func (q *queue) hasSlotFor(c *caller) bool {
 	return q.headOf(func(r *ring) bool { return r.serves(c.Caller) }) != nil
 }
 
+// mayOffer is like hasSlotFor, but excludes the slots that stalled retries must leave free.
+func (q *queue) mayOffer(c *caller) bool {
+	return q.headOf(func(r *ring) bool { return r.serves(c.Caller) && (!c.Stalled || r.headForStalled() != nil) }) != nil
+}
+
 // front describes the tasks for which a slot is free. It returns the number of those of started executions that have
 // no offer yet, and the lowest rank.
 func (q *queue) front() (begun int, first int64) {
@@ -101,7 +128,7 @@ func (q *queue) front() (begun int, first int64) {
 		begun, first = max(0, q.begun-flying), q.first
 	}
 	for _, c := range q.callers {
-		if c.Ready > 0 && q.hasSlotFor(c) {
+		if c.Ready > 0 && q.mayOffer(c) {
 			begun, first = begun+max(0, c.Begun-c.flying), min(first, c.First)
 		}
 	}
@@ -112,14 +139,16 @@ func (q *queue) front() (begun int, first int64) {
 // or nil. State may choose another task, and then reports the new counts.
 func (m *member) restrict(o *fsm.Offer) (expected *caller) {
 	o.Restricted = len(m.ring.functions) > 0
+	// Only a State of Version20 reports stalled retries, so every member can then decode the field.
+	o.SkipsStalled = !m.g.takesStalled() && (m.g.stalled > 0 || slices.ContainsFunc(m.q.callers, func(c *caller) bool { return c.Stalled }))
 	for _, c := range m.q.callers {
 		if !m.ring.serves(c.Caller) {
 			continue
 		}
-		if o.Restricted {
+		if o.Restricted && c.Caller != 0 && !slices.Contains(o.Callers, c.Caller) {
 			o.Callers = append(o.Callers, c.Caller)
 		}
-		if c.Ready > c.flying && (expected == nil || c.First < expected.First) {
+		if c.Ready > c.flying && (!c.Stalled || !o.SkipsStalled) && (expected == nil || c.First < expected.First) {
 			expected = c
 		}
 	}

@@ -1,14 +1,9 @@
 package scheduler
 
-import (
-	"cmp"
-	"slices"
+import "github.com/pawlhq/pawl/fsm"
 
-	"github.com/pawlhq/pawl/fsm"
-)
-
-// Queues with a policy backlog compete for permits and for slots. State assigns the permits, and needs to know which
-// of these queues have workers. The scheduler shares the slots of a worker among its queues.
+// Queues with a policy backlog compete for permits. State assigns the permits, and needs to know which of these queues
+// have workers.
 
 // pollReportEvery is the minimum interval between two reported polls of a queue.
 const pollReportEvery = fsm.PollLifetime / 5
@@ -35,7 +30,7 @@ func (b *books) pollsLocked(now fsm.Millis) (polls []fsm.Poll) {
 			polls = append(polls, fsm.Poll{Queue: q.name, At: q.freeAt})
 		}
 		for _, c := range q.callers {
-			if len(polls) < fsm.MaxPolls && c.reportDue(q.hasSlotFor(c), now) {
+			if len(polls) < fsm.MaxPolls && c.Caller != 0 && c.reportDue(q.hasSlotFor(c), now) {
 				polls = append(polls, fsm.Poll{Queue: q.name, At: c.freeAt, Caller: c.Caller})
 			}
 		}
@@ -59,22 +54,4 @@ func (p *pollTimes) reportDue(hasSlot bool, now fsm.Millis) bool {
 		p.reportedAt = p.freeAt
 	}
 	return due
-}
-
-// slotIsContendedLocked reports whether another queue needs all free slots of a member, and one of the two queues has a
-// policy backlog. Hints could then give every slot that the worker frees to the member's queue.
-func (b *books) slotIsContendedLocked(next *member) bool {
-	q, g := next.q, next.g
-	return len(b.backlogs) > 0 && slices.ContainsFunc(g.members, func(m member) bool {
-		return m.q != q && (q.backlog || m.q.backlog) && m.q.demand(m.ring) >= len(g.free) && m.q.kind.room() > 0
-	})
-}
-
-// rotateLocked moves the task types that have waited longest for a lease to the front, while any queue has a policy
-// backlog. Otherwise a single free slot always goes to the first queue that its worker lists.
-func (b *books) rotateLocked() {
-	if len(b.backlogs) > 0 {
-		first := b.matchable[:min(len(b.matchable), fsm.MaxQueuesPerWorker)]
-		slices.SortStableFunc(first, func(x, y *kind) int { return cmp.Compare(x.leasedAt, y.leasedAt) })
-	}
 }

@@ -44,6 +44,10 @@ type group struct {
 	free    []*slot // the last is taken first
 	flying  int
 	used    map[uint64]struct{} // granted slots that the node has not acknowledged
+
+	capacity   int  // all slots of the stream: the announced number, or the most that were free at once
+	stalled    int  // its leases in books.stalled
+	passedOver bool // a stalled retry could not have one of its free slots
 }
 
 type slotState uint8
@@ -73,8 +77,9 @@ type queue struct {
 	flying    int   // slots offered, not yet observed
 	callers   []*caller
 	rings     []*ring
-	turns     int64 // the source of member.turn
-	matchable bool  // in kind.matchable
+	turns     int64  // the source of member.turn
+	leasedAt  uint64 // the index of the entry with its last lease
+	matchable bool   // in kind.matchable
 	seen      fsm.Millis
 	polled    fsm.Millis
 	unseen    bool // in books.polled
@@ -120,9 +125,9 @@ func (b *books) takeLocked(q *queue, n int, offers []fsm.Offer) []fsm.Offer {
 func (b *books) offerLocked(m *member) fsm.Offer {
 	g, q := m.g, m.q
 	s := g.free[len(g.free)-1]
-	g.free = g.free[:len(g.free)-1]
 	o := fsm.Offer{Slot: fsm.Slot{Node: g.node.id, Boot: g.node.boot, N: s.n}, Queue: q.name, Worker: g.worker, Lease: g.lease}
 	s.state, s.q, s.caller = slotOffered, q, m.restrict(&o)
+	g.free = g.free[:len(g.free)-1]
 	g.flying++
 	q.flying++
 	if s.caller != nil {
@@ -228,6 +233,7 @@ func (b *books) begunLocked(max int, offers []fsm.Offer) []fsm.Offer {
 }
 
 func (b *books) feedLocked(k *kind, max int, offers []fsm.Offer) []fsm.Offer {
+	k.rotate()
 	for len(k.matchable) > 0 && len(offers) < max && k.room() > 0 {
 		q := k.matchable[0]
 		offers = b.takeLocked(q, min(k.room(), max-len(offers)), offers)
@@ -254,7 +260,9 @@ func (b *books) freeLocked(s *slot, first bool) {
 	}
 	s.state = slotFree
 	g.free = append(g.free, s)
+	g.capacity = max(g.capacity, len(g.free))
 	if len(g.free) > 1 {
+		b.reconsiderLocked(g)
 		return // its queues know
 	}
 	for i := range g.members {

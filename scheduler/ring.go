@@ -28,7 +28,7 @@ type member struct {
 // serves reports whether the workers of the ring may run the own steps of a caller.
 func (r *ring) serves(caller fsm.CallerID) bool {
 	_, found := slices.BinarySearch(r.functions, caller)
-	return found || len(r.functions) == 0
+	return found || caller == 0 || len(r.functions) == 0
 }
 
 // head returns the first member with a free slot, or nil.
@@ -60,9 +60,19 @@ func (m *member) leave() {
 func (q *queue) head() *member { return q.headOf(func(*ring) bool { return true }) }
 
 // headOf is like head, but considers only the rings that match.
-func (q *queue) headOf(match func(*ring) bool) (first *member) {
+func (q *queue) headOf(match func(*ring) bool) *member {
+	return q.earliest(func(r *ring) *member {
+		if m := r.head(); m != nil && match(r) {
+			return m
+		}
+		return nil
+	})
+}
+
+// earliest returns the member whose turn is next among the candidates of all rings, or nil.
+func (q *queue) earliest(candidate func(*ring) *member) (first *member) {
 	for _, r := range q.rings {
-		if m := r.head(); m != nil && (first == nil || m.turn < first.turn) && match(r) {
+		if m := candidate(r); m != nil && (first == nil || m.turn < first.turn) {
 			first = m
 		}
 	}

@@ -70,6 +70,8 @@ type Leased struct {
 	EntityState []byte
 	// Inline is set for an inline step.
 	Inline bool
+	// Stalled is set for the retry of a stalled call. Only the leader reads it, so it is not sent to other nodes.
+	Stalled bool
 	// FieldOrigins is a JSON object with the field declarations for which a function's input and its entity's state may
 	// have been written. It is empty if no declaration has changed.
 	FieldOrigins string

@@ -75,17 +75,19 @@ type QueueReady struct {
 	Queue Queue
 	Type  string // the limit that applies
 	Ready int
-	Begun int   // how many of the first ones are of executions that have begun, up to a bound
+	Begun int   // how many of the first ones are of started executions, up to a bound; 0 if the first is a forward-only retry
 	First int64 // rank of the first one, to be compared with that of other queues: the least goes first
 	// PolicyBacklog means that tasks with a policy wait in the queue. The leader then reports its polls in Entry.Polls.
 	PolicyBacklog bool
-	// Callers lists the functions whose own steps wait in the queue. Ready includes these steps, but Begun and First do not.
+	// Callers lists the own steps of functions, and the retries of stalled calls. Ready includes these tasks, but Begun and
+	// First do not.
 	Callers []CallerReady
 }
 
-// CallerReady is the part of a QueueReady that belongs to the own steps of one caller.
+// CallerReady is the part of a QueueReady that not every offer accepts.
 type CallerReady struct {
-	Caller       CallerID
+	Caller       CallerID // 0 if any worker may run the tasks
+	Stalled      bool     // the tasks are retries of stalled calls
 	Ready, Begun int
 	First        int64
 }

@@ -26,6 +26,8 @@ type Offer struct {
 	// zero before OwnSteps.
 	Restricted bool
 	Callers    []CallerID
+	// SkipsStalled excludes the retries of stalled calls. It is false before Version20.
+	SkipsStalled bool
 }
 
 func (o *Offer) fields(f *store.Codec) {
@@ -38,6 +40,7 @@ func (o *Offer) fields(f *store.Codec) {
 	f.Flag(7, &o.Lease.Overrides)
 	f.Flag(8, &o.Restricted)
 	store.Each(f, 9, &o.Callers, store.Num)
+	f.Flag(10, &o.SkipsStalled)
 }
 
 // CallerID identifies all versions of a function, or all methods of an entity type. It is a hash, so that offers stay
@@ -55,6 +58,7 @@ type SlotSpec struct {
 	Number uint64
 	Queues []Queue // at most MaxQueuesPerWorker
 	Credit int     // slots that are free at once
+	Busy   int     // slots that still run the tasks of an earlier stream
 	// Once makes the slots a group that the first grant closes, as a poll needs:
 	// those still free then go, those already offered may still be granted.
 	Once bool
@@ -84,6 +88,7 @@ type SlotGroup struct {
 	Lease  LeaseRequest // see SlotSpec; nodes before ShortLeases do not send it
 
 	Functions []CallerID // see SlotSpec; nodes before OwnSteps do not send it
+	Capacity  int        // the sum of SlotSpec.Credit and Busy; nodes before Version20 do not send it
 }
 
 // SlotSet is what a node tells the leader of a term about its slots.

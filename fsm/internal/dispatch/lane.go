@@ -20,8 +20,8 @@ const postpone types.Millis = 1000
 func enterLane(s *state.State, q *state.Queue, t *state.Task) {
 	q.Ready++
 	t.Lane = 0
-	caller := requiredCaller(s, t, q)
-	needsLane := t.Limits() != "" || caller != 0
+	caller, stalled := requiredCaller(s, t, q), isStalledRetry(s, t)
+	needsLane := t.Limits() != "" || caller != 0 || stalled
 	if !q.Shared && !needsLane {
 		return
 	}
@@ -29,7 +29,7 @@ func enterLane(s *state.State, q *state.Queue, t *state.Task) {
 	if !needsLane && (name == "" || !limited(s, name)) {
 		return
 	}
-	i := slices.IndexFunc(q.Lanes, func(l state.Lane) bool { return l.Limit == name && l.Caller == caller })
+	i := slices.IndexFunc(q.Lanes, func(l state.Lane) bool { return l.Limit == name && l.Caller == caller && l.Stalled == stalled })
 	if i < 0 && len(q.Lanes) >= maxLanes && !needsLane && !q.HasLane(name) {
 		return
 	}
@@ -39,7 +39,7 @@ func enterLane(s *state.State, q *state.Queue, t *state.Task) {
 			l.Lanes = append(slices.Clip(l.Lanes), q.ID)
 		}
 		i = len(q.Lanes)
-		q.Lanes = append(q.Lanes, state.Lane{N: freeLane(q.Lanes), Limit: name, Caller: caller, Clock: typeClock(q, name, &command.Offer{})})
+		q.Lanes = append(q.Lanes, state.Lane{N: freeLane(q.Lanes), Limit: name, Caller: caller, Stalled: stalled, Clock: typeClock(q, name, &command.Offer{})})
 	}
 	if caller != 0 {
 		if fn, ok := s.FunctionTask(s.ExecOf(t)); ok {

@@ -60,7 +60,7 @@ func isRoutedSeparately(s *state.State, e *state.Execution, t *state.Task, q *st
 
 // accepts reports whether the offer's worker may run the tasks of a lane.
 func accepts(o *command.Offer, l *state.Lane) bool {
-	return l.Caller == 0 || !o.Restricted || slices.Contains(o.Callers, l.ServedBy())
+	return (!l.Stalled || !o.SkipsStalled) && (l.Caller == 0 || !o.Restricted || slices.Contains(o.Callers, l.ServedBy()))
 }
 
 // isCallerDown reports whether a lane has own steps, and no worker serves their function.

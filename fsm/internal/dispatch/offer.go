@@ -146,11 +146,11 @@ func FirstOfLane(s *state.State, q *state.Queue, l state.Lane) (state.ReadyKey, 
 	return state.ReadyKey{Queue: q.ID, Lane: l.N, Rank: front.Rank, Task: front.Task}, ok
 }
 
-// firstInQueue returns the first task of the lanes without a caller, whether or not their types have permits.
+// firstInQueue returns the first task of the lanes that every offer accepts, whether or not their types have permits.
 func firstInQueue(s *state.State, q *state.Queue) (k state.ReadyKey, ok bool) {
 	k, ok = firstReady(s, q.ID, 0)
 	for _, l := range q.Lanes {
-		if x, found := FirstOfLane(s, q, l); found && l.Caller == 0 && (!ok || BeforeInQueue(x, k)) {
+		if x, found := FirstOfLane(s, q, l); found && l.IsOpenToAll() && (!ok || BeforeInQueue(x, k)) {
 			k, ok = x, true
 		}
 	}

@@ -33,13 +33,13 @@ const (
 
 // Turn returns the time by which a task is ranked in its queue: the time it became ready, or earlier if its
 // execution has started. A task that its worker postponed without a delay goes after the waiting tasks, because it
-// may depend on one of them.
+// may depend on one of them. So does the retry of a stalled call.
 func Turn(s *state.State, t *state.Task) types.Millis {
 	e := s.ExecOf(t)
 	switch {
 	case t.Job != state.JobNone:
 		return jobTurn(s, e, t)
-	case e.Begun == 0, t.Polls > 0 && t.Callback == 0 && !t.Suspended:
+	case e.Begun == 0, isStalledRetry(s, t), t.Polls > 0 && t.Callback == 0 && !t.Suspended:
 		return t.Ready
 	}
 	back := max(0, t.Ready-e.Begun-keepsTurn)

@@ -22,22 +22,33 @@ func ReadyReport(s *state.State, q *state.Queue) command.QueueReady {
 	}
 	if k, ok := firstInQueue(s, q); ok && r.Ready > 0 {
 		r.First = k.Rank
-		r.Begun, _ = CountBegun(s, q, &command.Offer{Restricted: true})
-		r.Begun = min(r.Begun, r.Ready)
+		if !startsWithRetry(s, k) {
+			r.Begun, _ = CountBegun(s, q, &command.Offer{Restricted: true, SkipsStalled: true})
+			r.Begun = min(r.Begun, r.Ready)
+		}
 	}
 	return r
+}
+
+// startsWithRetry reports whether the first task of a lane is the retry of a forward-only call. Such a lane takes turns with
+// the other queues of a worker instead of going first, because its step may be failing for all executions.
+func startsWithRetry(s *state.State, first state.ReadyKey) bool {
+	t, _ := s.Tasks.Get(first.Task)
+	return isForwardRetry(s, t)
 }
 
 // readyByCaller returns the value of QueueReady.Callers.
 func readyByCaller(s *state.State, q *state.Queue) (list []command.CallerReady) {
 	for _, l := range q.Lanes {
-		if l.Caller == 0 {
+		if l.IsOpenToAll() {
 			continue
 		}
-		r := command.CallerReady{Caller: l.ServedBy()}
+		r := command.CallerReady{Caller: l.ServedBy(), Stalled: l.Stalled}
 		if k, ok := FirstOfLane(s, q, l); ok && !q.Paused {
 			r.Ready, r.First = leasableInLane(s, q, &l), k.Rank
-			r.Begun = min(r.Ready, int(l.Ready-l.Keyed), maxBegunScan) // A function has begun before it makes a call.
+			if !startsWithRetry(s, k) {
+				r.Begun = min(r.Ready, int(l.Ready-l.Keyed), maxBegunScan) // A function has begun before it makes a call.
+			}
 		}
 		list = append(list, r)
 	}

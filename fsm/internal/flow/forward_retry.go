@@ -138,7 +138,7 @@ func retryInPlace(s *state.State, r *state.Run, t *state.Task, n *def.Node, tt *
 	s.Bad.Drop(t.ID)
 	dispatch.SetDelay(s, t, int32(delay)) //nolint:gosec // both delays fit
 	if RunsOnWorker(t, n) {
-		dispatch.PlaceWorker(s, r, t, n, tt, delay, dispatch.DrawJitter(t.ID, tt.BackoffJitter))
+		dispatch.PlaceWorker(s, r, t, n, tt, delay, dispatch.StalledRetryJitter(s, r.E, t, tt, delay))
 	} else {
 		DelaySystemTask(s, t, n, delay, 0)
 	}

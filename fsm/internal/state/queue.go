@@ -17,7 +17,7 @@ type Queue struct {
 	Name     command.Queue
 	Limit    string // task type whose limit its tasks count against
 	Shared   bool   // its tasks count against the limits of several types
-	Lanes    []Lane // types with ready tasks that have a policy, a caller, or a limit in a shared queue
+	Lanes    []Lane // types with ready tasks that have a policy, a caller, a stall, or a limit in a shared queue
 	NextLane uint32 // the lowest lane number that is served next while the lanes take turns
 	Ready    uint32
 	Delayed  uint32
@@ -167,7 +167,12 @@ type Lane struct {
 	FunctionQueue QueueID
 	// Successor is set if the program of Caller was replaced. It is a function that the old and the new program both serve.
 	Successor command.CallerID
+	// Stalled means that the tasks are retries of stalled calls.
+	Stalled bool
 }
+
+// IsOpenToAll reports whether every offer accepts the lane's tasks.
+func (l *Lane) IsOpenToAll() bool { return l.Caller == 0 && !l.Stalled }
 
 // ServedBy returns the function that a worker must serve to run the lane's tasks, or 0 if any worker may run them.
 func (l *Lane) ServedBy() command.CallerID { return cmp.Or(l.Successor, l.Caller) }
@@ -182,6 +187,7 @@ func (l *Lane) fields(f *store.Codec) {
 	store.Num(f, 7, &l.Caller)
 	store.Num(f, 8, &l.FunctionQueue)
 	store.Num(f, 9, &l.Successor)
+	f.Flag(10, &l.Stalled)
 }
 
 // Lane returns the lane with a number, which must exist.

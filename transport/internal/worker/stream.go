@@ -102,6 +102,7 @@ func (w *Service) Work(ctx context.Context, conn *workConn) error {
 		return wire.ChangeError(err)
 	}
 	spec.Functions, spec.Shared = ServedFunctions(ctx, w.node, first.Hello), sharedQueues(first.Hello)
+	spec.Busy = busySlots(ctx, w.node, first.Hello)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	parked, leave := context.WithCancel(ctx)
