@@ -2702,3 +2702,6 @@ type View = view.View
 
 // WebhookInfo is [view.WebhookInfo].
 type WebhookInfo = view.WebhookInfo
+
+// WorkerLoad is [view.WorkerLoad].
+type WorkerLoad = view.WorkerLoad

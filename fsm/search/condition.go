@@ -97,7 +97,11 @@ func (f *filter) compile(n *query.Node) (Condition, error) {
 			if err != nil {
 				return c, err
 			}
-			c.Kids = append(c.Kids, kid)
+			if c.Op == query.And { // Flatten, so that index selection sees all parts at one level.
+				c.Kids = append(c.Kids, kid.conjuncts()...)
+			} else {
+				c.Kids = append(c.Kids, kid)
+			}
 		}
 		return c, nil
 	}

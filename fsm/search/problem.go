@@ -1,6 +1,7 @@
 package search
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/pawlhq/pawl/fsm/query"
@@ -32,6 +33,17 @@ func Bool(b bool) Value { return Text(strconv.FormatBool(b)) }
 
 // RequiresProblem reports whether c tests the problem field f, and rejects every execution without that problem.
 func (c *Condition) RequiresProblem(f Field) bool { return c.Field == f && !c.holds(healthy{}) }
+
+// UsesOnly reports whether c tests no other fields.
+func (c *Condition) UsesOnly(fields ...Field) bool {
+	if c.Op != query.And && c.Op != query.Or {
+		return slices.Contains(fields, c.Field)
+	}
+	return !slices.ContainsFunc(c.Kids, func(kid Condition) bool { return !kid.UsesOnly(fields...) })
+}
+
+// Holds reports whether a record satisfies c.
+func (c *Condition) Holds(x Subject) bool { return c.holds(x) }
 
 // healthy is an execution without problems.
 type healthy struct{}

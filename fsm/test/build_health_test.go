@@ -32,7 +32,7 @@ func TestBuildHealthCountsStalledAndParkedExecutions(t *testing.T) {
 	w.tick(1)
 	w.must(buildWith("shop/2", "f.v1", "pay"))
 	w.promote("shop/2", 50)
-	for range 4 { // The current build has more executions than the cluster has stalls, so it uses the other index.
+	for range 4 {
 		w.runOnBuild("shop/1")
 	}
 	stalled, parked := w.runOnBuild("shop/2"), w.runOnBuild("shop/2")

@@ -32,7 +32,7 @@ var unownedTables = map[string]string{
 
 	"Ready": onlyOpenTasks, "Leases": onlyOpenTasks, "Waits": onlyOpenTasks, "Hooks": onlyOpenTasks, "OpenTasks": onlyOpenTasks,
 	"ChunkCounts": onlyOpenTasks, "Stalled": onlyOpenTasks, "ParkedCalls": onlyOpenTasks, "Fronts": onlyOpenTasks,
-	"WaitlistMembers": onlyOpenTasks, "Subqueued": onlyOpenTasks, "FailFast": onlyOpenTasks,
+	"WaitlistMembers": onlyOpenTasks, "Subqueued": onlyOpenTasks, "FailFast": onlyOpenTasks, "StallIndex": onlyOpenTasks,
 
 	"ByTime": executionIndex, "ByType": executionIndex, "ByStatus": executionIndex, "ByCorrelation": executionIndex,
 	"ByParent": executionIndex, "SharedKeys": executionIndex, "Dormant": executionIndex,

@@ -32,7 +32,7 @@ func (f *functionRun) wantStall(reason string) {
 			f.t.Fatalf("%s: got %d executions and %v, want a match: %v", where, len(page.Items), err, selects)
 		}
 	}
-	if got := maps.Collect(v.Stalled()); (got[f.id] == "f") != want {
+	if got := maps.Collect(v.Stalled()); (got["f"] == 1) != want {
 		f.t.Fatalf("got the stalled executions %v, want this one: %v", got, want)
 	}
 	if got := f.explanation(); strings.Contains(got, "is stalled") != want {

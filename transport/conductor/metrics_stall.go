@@ -9,11 +9,11 @@ import (
 // that a sum is 0 instead of absent.
 func stallMetrics(v fsm.View) (all []meter.Sample) {
 	counts := map[string]int{meter.Others: 0}
-	for _, definition := range v.Stalled() {
+	for definition, n := range v.Stalled() {
 		if counts[definition] == 0 && len(counts) > meter.MaxDefinitions {
 			definition = meter.Others
 		}
-		counts[definition]++
+		counts[definition] += n
 	}
 	for definition, n := range counts {
 		all = append(all, meter.Stalled.Is(float64(n), definition))

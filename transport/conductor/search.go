@@ -35,7 +35,7 @@ func searchRoutes() []route {
 // search says what the parameters ask for. The query is the machine's own language.
 func (c *call) search() fsm.Query {
 	q := fsm.Query{Where: c.text("query"), Text: c.text("freeText"), Sort: c.text("sort"), Start: int(c.number("start")),
-		Limit: int(c.number("size")), Count: true}
+		Limit: int(c.number("size")), Count: true, Canceled: c.ctx.Err}
 	if classifiers := c.list("classifier"); len(classifiers) > 0 {
 		q.Where = both(q.Where, "classifier IN "+quotedList(classifiers))
 	}

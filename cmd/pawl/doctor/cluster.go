@@ -225,8 +225,8 @@ func (r *Report) versions(best *node) {
 	r.add(Warning, "", "nodes run different versions: "+strings.Join(list, "; "), "finish the rolling upgrade (docs/upgrades.md); new features are enabled once all nodes are upgraded")
 }
 
-// waiting adds findings for queues whose tasks no worker takes. The queues in blocked have a worker, which has its own finding.
-func (r *Report) waiting(ctx context.Context, n *node, blocked map[string]bool) {
+// waiting adds findings for queues whose tasks no worker takes.
+func (r *Report) waiting(ctx context.Context, n *node, workers []*apiv1.Worker) {
 	all, err := queues(ctx, n)
 	if err != nil {
 		r.addUnchecked(n, "queues", err, "pawl queue list")
@@ -243,11 +243,11 @@ func (r *Report) waiting(ctx context.Context, n *node, blocked map[string]bool) 
 		case q.Paused:
 			r.add(Warning, "", fmt.Sprintf("queue %s is paused with %s waiting", q.Name, count(int(q.Ready), "task")),
 				"pawl queue resume "+q.Name+review)
-		case q.Leased == 0 && q.Permits != 0 && since > unserved && !blocked[q.Name]:
-			r.add(Warning, "", fmt.Sprintf("no worker is processing queue %s, which has %s waiting, the oldest for %s", q.Name, count(int(q.Ready), "task"), since),
-				"start a worker for "+q.Name)
+		case q.Leased == 0 && q.Permits != 0 && since > unserved:
+			r.unservedQueue(q, since, workers)
 		}
 	}
+	r.fullWorkers(all.Queues, workers)
 }
 
 // lostNodeFix is the advice for a member that no other node can reach.

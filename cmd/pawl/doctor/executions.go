@@ -29,13 +29,13 @@ func (r *Report) executions(ctx context.Context, n *node) {
 		{"parkedCalls > 0", "parked calls", "pawl task parked list"},
 		{failedCompensationsQuery, "failed compensations in the last 7 days", "pawl execution list 'failedCompensations > 0'"},
 	} {
-		matches, more, err := executionsMatching(ctx, n, check.query)
+		found, err := executionsMatching(ctx, n, check.query)
 		switch {
-		case len(matches) > 0:
-			if !slices.ContainsFunc(matches, func(e *apiv1.Execution) bool { return !e.ForwardOnly }) {
+		case len(found.Executions) > 0:
+			if !slices.ContainsFunc(found.Executions, func(e *apiv1.Execution) bool { return !e.ForwardOnly }) {
 				check.fix = "run `pawl execution list '" + check.query + "'`, and then `pawl execution why ID`: docs/stuck.md"
 			}
-			r.add(Warning, "", check.problem+": "+describeMatches(matches, more), check.fix)
+			r.add(Warning, "", check.problem+": "+describeMatches(found), check.fix)
 		case err == nil, connect.CodeOf(err) == connect.CodeInvalidArgument: // an older version lacks the field
 		default:
 			r.addUnchecked(n, "executions", err, "fix this error, and run `pawl doctor` again")
@@ -44,37 +44,40 @@ func (r *Report) executions(ctx context.Context, n *node) {
 	}
 }
 
-// executionsMatching returns the executions that a query selects, and whether there may be more.
-func executionsMatching(ctx context.Context, n *node, query string) (matches []*apiv1.Execution, more bool, err error) {
+// executionsMatching returns the first executions that a query selects, as one page. Counters may provide the number of all.
+func executionsMatching(ctx context.Context, n *node, query string) (*apiv1.ListExecutionsResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	client := apistub.NewExecutionServiceClient(n.client, url(n.addr))
 	req := &apiv1.ListExecutionsRequest{Query: query, Limit: maxCounted, Read: &apiv1.Read{Consistency: apiv1.Read_STALE}}
+	found := &apiv1.ListExecutionsResponse{}
 	for range maxSearchPages {
 		res, err := client.List(ctx, req)
 		if err != nil {
-			return matches, true, err
+			return found, err
 		}
-		matches = append(matches, res.Executions...)
-		if req.Cursor = res.Next; res.Next == "" || len(matches) >= maxCounted {
+		found.Executions, found.Next, found.Total = append(found.Executions, res.Executions...), res.Next, res.Total
+		if req.Cursor = res.Next; res.Next == "" || len(found.Executions) >= maxCounted {
 			break
 		}
 	}
-	return matches, req.Cursor != "", nil
+	return found, nil
 }
 
-func describeMatches(matches []*apiv1.Execution, more bool) string {
+func describeMatches(found *apiv1.ListExecutionsResponse) string {
 	var definitions []string
-	for _, e := range matches {
+	for _, e := range found.Executions {
 		definitions = append(definitions, e.Definition)
 	}
-	total := count(len(definitions), "execution")
-	if more {
+	total := count(max(len(definitions), int(found.Total)), "execution")
+	if found.Next != "" && found.Total < 0 {
 		total = "at least " + total
 	}
 	names := slices.Compact(slices.Sorted(slices.Values(definitions)))
 	if len(names) > maxNamedDefinitions {
 		names = append(names[:maxNamedDefinitions], "and others")
+	} else if int(found.Total) > len(definitions) {
+		return fmt.Sprintf("%s, the newest of %s", total, strings.Join(names, ", "))
 	}
 	return fmt.Sprintf("%s of %s", total, strings.Join(names, ", "))
 }

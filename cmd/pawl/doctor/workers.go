@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,8 +18,8 @@ import (
 const minSilence = 2 * time.Second
 
 // workers adds findings for the workers that are connected, but do not respond or cannot start tasks, and for steps
-// that clash. It returns the queues that have a blocked worker.
-func (r *Report) workers(ctx context.Context, n *node) (blocked map[string]bool) {
+// that clash. It returns the workers.
+func (r *Report) workers(ctx context.Context, n *node) []*apiv1.Worker {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	ctx, call := connect.NewClientContext(ctx)
@@ -36,14 +37,52 @@ func (r *Report) workers(ctx context.Context, n *node) (blocked map[string]bool)
 	r.silentWorkers(res.Workers, now)
 	r.stepClashes(res.Clashes)
 	r.nameConflicts(res.Conflicts)
-	blocked = map[string]bool{}
 	for _, w := range res.Workers {
 		r.stuckWorker(w)
-		for _, q := range w.BlockedQueues {
-			blocked[q] = true
+	}
+	return res.Workers
+}
+
+// unservedQueue adds the finding for a queue whose tasks wait although it has no lease, unless a blocked worker explains that.
+func (r *Report) unservedQueue(q *apiv1.Queue, since time.Duration, workers []*apiv1.Worker) {
+	var fullest *apiv1.Worker
+	for _, w := range workers {
+		if slices.Contains(w.BlockedQueues, q.Name) {
+			return
+		}
+		if slices.Contains(w.Queues, q.Name) && w.Free == 0 && w.BusiestStepSlots > fullest.GetBusiestStepSlots() {
+			fullest = w
 		}
 	}
-	return blocked
+	what := fmt.Sprintf("no worker is processing queue %s, which has %s waiting, the oldest for %s", q.Name, count(int(q.Ready), "task"), since)
+	if fullest == nil {
+		r.add(Warning, "", what, "start a worker for "+q.Name)
+		return
+	}
+	r.add(Warning, "", what+"; "+describeFullWorker(fullest), fullWorkerFix(fullest))
+}
+
+// fullWorkers names the step that fills a worker while the tasks of another of its queues wait. That is only advice,
+// because the queues take turns.
+func (r *Report) fullWorkers(queues []*apiv1.Queue, workers []*apiv1.Worker) {
+	named := map[string]bool{}
+	for _, w := range workers {
+		delayed := func(q *apiv1.Queue) bool {
+			return q.Ready > 0 && !q.Paused && q.Permits != 0 && q.Type != w.BusiestStep && slices.Contains(w.Queues, q.Name)
+		}
+		if w.Free == 0 && w.BusiestStep != "" && !named[w.BusiestStep] && slices.ContainsFunc(queues, delayed) {
+			named[w.BusiestStep] = true
+			r.Advice = append(r.Advice, Finding{Level: Advice, What: describeFullWorker(w) + ", while other tasks wait", Fix: fullWorkerFix(w)})
+		}
+	}
+}
+
+func describeFullWorker(w *apiv1.Worker) string {
+	return fmt.Sprintf("worker %q has no free slot, and %q occupies %s", w.Name, w.BusiestStep, count(int(w.BusiestStepSlots), "slot"))
+}
+
+func fullWorkerFix(w *apiv1.Worker) string {
+	return fmt.Sprintf("if this lasts, add workers, or limit %q with a policy: docs/policies.md", w.BusiestStep)
 }
 
 // stuckWorker names a worker that is blocked, or whose steps have outlived their leases. Either one alone is only advice,

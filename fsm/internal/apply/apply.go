@@ -191,6 +191,7 @@ func Finish(s *state.State) *state.Applied {
 		trigger.RecordNotices(s)
 		verify.NoteTouched(s)
 		dropOpen(s)
+		indexStalls(s)
 		build.UnindexDeletedQueues(s)
 		s.NoteSecrets()
 		s.Settle()

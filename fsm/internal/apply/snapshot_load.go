@@ -35,6 +35,7 @@ func LoadState(tables iter.Seq2[store.TableID, iter.Seq[[]byte]], want store.Dig
 	}
 	for range s.EnterEach {
 		deriveOpen(s)
+		deriveStalls(s)
 	}
 	return s, nil
 }

@@ -1,14 +1,9 @@
 package build
 
 import (
-	"iter"
-
 	"github.com/pawlhq/pawl/fsm/internal/state"
 	"github.com/pawlhq/pawl/fsm/types"
 )
-
-// maxHealthRows limits the rows that Health reads, because the console and the metrics call it every few seconds.
-const maxHealthRows = 100_000
 
 // OpenCounts counts the open executions of a build.
 type OpenCounts struct {
@@ -21,8 +16,6 @@ type OpenCounts struct {
 type BuildHealth struct {
 	// Recent covers the same period as BuildInfo.Recent.
 	Total, Recent OpenCounts
-	// Truncated means that Stalled and Parked are lower bounds, because only the newest executions were read.
-	Truncated bool
 }
 
 // Health implements View.BuildHealth.
@@ -31,35 +24,24 @@ func Health(s *state.State, name string) BuildHealth {
 	first := firstRecentID(s, name)
 	h.Total.Open = CountExecutions(s, name)
 	h.Recent.Open = s.BuildWork.Rank(state.BuildWorkKey{Build: name, Exec: state.NewestExec}) - s.BuildWork.Rank(state.BuildWorkKey{Build: name, Exec: first})
-	rows, previous := 0, types.ExecID{}
-	for id := range stallCandidates(s, name, h.Total.Open) {
-		if rows++; rows > maxHealthRows {
-			h.Truncated = true
-			break
-		}
-		if id == previous { // An execution can have several stalled tasks.
-			continue
-		}
-		previous = id
-		e, ok := s.Executions.Get(id)
-		if !ok || e.Build() != name {
-			continue
-		}
-		if _, stalled := s.StalledTask(e); stalled {
-			parked := s.ParkedCallCount(e) > 0
-			if h.Total.addStall(parked); id.Compare(first) >= 0 {
-				h.Recent.addStall(parked)
-			}
+	since := state.FirstTime
+	if a, _ := s.Applications.Get(ApplicationOf(name)); !first.IsZero() {
+		since = a.CanarySince
+	}
+	for g, n := range s.StallIndex.Groups() {
+		if g.Build == name {
+			h.Total.addStalls(g, n)
+			h.Recent.addStalls(g, s.StallIndex.Count(g, since, state.LastTime))
 		}
 	}
 	return h
 }
 
-func (c *OpenCounts) addStall(parked bool) {
-	if parked {
-		c.Parked++
+func (c *OpenCounts) addStalls(g *state.StallGroup, n int) {
+	if g.ParkedCalls > 0 {
+		c.Parked += n
 	} else {
-		c.Stalled++
+		c.Stalled += n
 	}
 }
 
@@ -85,24 +67,4 @@ func firstRecentID(s *state.State, name string) types.ExecID {
 		break
 	}
 	return first
-}
-
-// stallCandidates returns a superset of the stalled executions of a build, newest first. It reads the smaller of two
-// indexes: the stalled tasks of the cluster, or the open executions of the build.
-func stallCandidates(s *state.State, name string, open int) iter.Seq[types.ExecID] {
-	return func(yield func(types.ExecID) bool) {
-		if s.Stalled.Len() < open {
-			for task := range s.Stalled.Backward() {
-				if !yield(task.Exec) {
-					return
-				}
-			}
-			return
-		}
-		for k := range s.BuildWork.Before(state.BuildWorkKey{Build: name, Exec: state.NewestExec}) {
-			if k.Build != name || !yield(k.Exec) {
-				return
-			}
-		}
-	}
 }

@@ -135,7 +135,7 @@ func ExecutionSummary(s *state.State, e *state.Execution) ExecutionInfo {
 	}
 	if t, ok := s.StalledTask(e); ok {
 		i.Stalled, i.StallReason, i.ParkedCalls = true, t.Reason, s.ParkedCallCount(e)
-		i.StalledAt = StalledAt(s, e)
+		i.StalledAt = s.StalledAt(e)
 	}
 	if e.Sampled != nil {
 		i.Trace = e.Sampled.Trace

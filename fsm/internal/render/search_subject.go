@@ -56,7 +56,7 @@ func (x ExecutionSubject) Value(f search.Field) search.Value {
 		_, stalled := x.S.StalledTask(e)
 		return search.Bool(stalled)
 	case search.StalledAt:
-		return search.Text(StalledAt(x.S, e))
+		return search.Text(x.S.StalledAt(e))
 	case search.ParkedCalls:
 		return search.Value{Num: int64(x.S.ParkedCallCount(e))}
 	}
@@ -95,19 +95,6 @@ func (x ExecutionSubject) fact(f search.Field) search.Value {
 		return search.Text(e.Parent.Exec.String())
 	}
 	return search.Text(x.classifier())
-}
-
-// StalledAt returns the name of the oldest stalled call of an execution, or def.FunctionRef if its own code is stalled.
-// It returns "" if the execution is not stalled.
-func StalledAt(s *state.State, e *state.Execution) string {
-	t, stalled := s.StalledTask(e)
-	switch {
-	case !stalled:
-		return ""
-	case e.IsCall(t):
-		return s.CallOf(t).Call.Name
-	}
-	return def.FunctionRef
 }
 
 // Size returns the total size of the execution's stored input, output and variables, in bytes.

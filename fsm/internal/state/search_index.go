@@ -45,6 +45,9 @@ type (
 // NewestExec comes before every execution in the descending indexes.
 var NewestExec = types.ExecID{Hi: 1<<64 - 1, Lo: 1<<64 - 1}
 
+// FirstTime is earlier than the times of all executions.
+const FirstTime types.Millis = -1 << 63
+
 // LastTime is later than the times of all executions.
 const LastTime types.Millis = 1<<63 - 1
 

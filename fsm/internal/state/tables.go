@@ -85,6 +85,8 @@ type Tables struct {
 	OpenTasks openTaskIndex
 	Opened    *table.Owned[OpenKey, None] // to change OpenTasks by, nil in a view
 
+	StallIndex StallIndex
+
 	Schemas      schemaTable
 	Questions    questionTable // payloads that are to be checked
 	Hooks        hookTable     // records that wait for what a webhook brings
@@ -149,7 +151,7 @@ const (
 
 // newTables returns empty tables that record their changes in log.
 func newTables(log *store.Log) Tables {
-	t := Tables{Set: store.NewSet(log), Opened: table.New[OpenKey, None](compareOpen)}
+	t := Tables{Set: store.NewSet(log), Opened: table.New[OpenKey, None](compareOpen), StallIndex: newStallIndex()}
 	t.OpenTasks.tree = table.Read(t.Opened)
 	t.enter(t.Set)
 	t.setSearches()
@@ -266,14 +268,14 @@ func taskKeyFields(f *store.Codec, k *types.TaskID, _ *None) { command.TaskIDFie
 
 // view is the tables as of now, for any goroutine to read.
 func (t *Tables) view() Tables {
-	v := Tables{Set: t.Set.View(), OpenTasks: openTaskIndex{table.View(t.Opened)}}
+	v := Tables{Set: t.Set.View(), OpenTasks: openTaskIndex{table.View(t.Opened)}, StallIndex: t.StallIndex.view()}
 	v.enter(v.Set)
 	return v
 }
 
 // fork is tables of their own that begin as these, a view.
 func (t *Tables) fork(log *store.Log) Tables {
-	f := Tables{Set: t.Set.Fork(log), Opened: table.New[OpenKey, None](compareOpen)}
+	f := Tables{Set: t.Set.Fork(log), Opened: table.New[OpenKey, None](compareOpen), StallIndex: t.StallIndex.fork()}
 	table.Fork(f.Opened, t.OpenTasks.tree)
 	f.OpenTasks.tree = table.Read(f.Opened)
 	f.enter(f.Set)

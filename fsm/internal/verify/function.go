@@ -1,6 +1,8 @@
 package verify
 
 import (
+	"cmp"
+
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/internal/flow"
@@ -213,7 +215,30 @@ func verifyStalls(s *state.State) error {
 			return state.InvariantError(id.String(), ": is listed as stalled, but is not an open attempt that has stalled")
 		}
 	}
-	return verifyParkedCalls(s)
+	return cmp.Or(verifyStallIndex(s), verifyParkedCalls(s))
+}
+
+// verifyStallIndex compares the index with a recount.
+func verifyStallIndex(s *state.State) error {
+	for task := range s.Stalled.All() {
+		_, _, stalled := s.StallGroupOf(task.Exec)
+		if _, listed := s.StallIndex.Get(task.Exec); stalled && !listed {
+			return state.InvariantError("execution ", task.Exec.String(), ": is stalled, but has no index row")
+		}
+	}
+	for id, k := range s.StallIndex.All() {
+		if g, at, stalled := s.StallGroupOf(id); !stalled || *k.Group != g || k.TimeKey != at {
+			return state.InvariantError("execution ", id.String(), ": has an outdated row in the index of stalls")
+		}
+	}
+	rows := 0
+	for _, n := range s.StallIndex.Groups() {
+		rows += n
+	}
+	if rows != s.StallIndex.Len() {
+		return state.InvariantError("the groups of stalled executions differ from a recount")
+	}
+	return nil
 }
 
 func verifyParkedCalls(s *state.State) error {

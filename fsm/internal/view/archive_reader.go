@@ -85,6 +85,9 @@ func (q PastQuery) narrowTo(c *search.Condition) PastQuery {
 // countPast counts the archived executions that match a condition, if the condition tests only definitions and
 // statuses.
 func countPast(past Past, c *search.Condition) (n int, ok bool) {
+	if requiresStall(c) { // Only finished executions are archived.
+		return 0, true
+	}
 	names, statuses := []string{""}, []types.Status{0}
 	for _, part := range partsOf(c) {
 		switch {

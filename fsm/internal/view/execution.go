@@ -1,7 +1,6 @@
 package view
 
 import (
-	"iter"
 
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/internal/flow"
@@ -66,22 +65,6 @@ func (v View) Count(status types.Status, definition string) int {
 //
 //go:noinline
 func (v View) CreatedAt(id types.ExecID) uint64 { return StateOf(v).CreatedAt(id) }
-
-// Stalled yields each stalled execution with the name of its definition. It includes an execution that has just
-// ended until the server has canceled its tasks.
-//
-//go:noinline
-func (v View) Stalled() iter.Seq2[types.ExecID, string] {
-	return func(yield func(types.ExecID, string) bool) {
-		var last types.ExecID
-		for id, definition := range StateOf(v).Stalled.All() {
-			if id.Exec != last && !yield(id.Exec, definition) {
-				return
-			}
-			last = id.Exec
-		}
-	}
-}
 
 // recordBytes estimates the encoded size of an execution or a task without its payloads.
 const recordBytes = 1 << 10

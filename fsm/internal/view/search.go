@@ -36,6 +36,8 @@ type Query struct {
 	// Reserve, unless nil, is called with the payload size of each record before the search reads its
 	// payloads. An error stops the search and is returned.
 	Reserve func(bytes int) error
+	// Canceled, unless nil, is called for each execution that the search visits. An error stops the search and is returned.
+	Canceled func() error
 	// Past is where to look besides the View, for what has left State; nil for nowhere. An error
 	// that is no *Rejection is of it.
 	Past Past
@@ -86,9 +88,14 @@ func (v View) Search(q Query) (Page, error) {
 			rows = -1
 		}
 	}
+	return v.runSearch(s, &q, a.Spans, rows)
+}
+
+// runSearch returns the page that s selects from spans and from the archive. rows is as for search.Search.Run.
+func (v View) runSearch(s *search.Search, q *Query, spans []span, rows int) (Page, error) {
 	behind, oldest := s.From()
-	l := NewTimeline(v, a.Spans, NewPastQuery(s, KeyAt(behind), oldest).narrowTo(s.Condition()), q.Past)
-	l.needs = s.Needs()
+	l := NewTimeline(v, spans, NewPastQuery(s, KeyAt(behind), oldest).narrowTo(s.Condition()), q.Past)
+	l.needs, l.canceled = s.Needs(), q.Canceled
 	defer l.close()
 	if err := s.Run(rows, l.Subjects); err != nil {
 		return Page{}, err

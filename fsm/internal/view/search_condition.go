@@ -53,13 +53,18 @@ func excludesStatus(c *search.Condition, status types.Status) bool {
 
 // startTimes returns the bounds that a condition sets on the creation time of executions.
 func startTimes(c *search.Condition) (from, to types.Millis) {
-	from, to = firstTime, state.LastTime
+	from, to = state.FirstTime, state.LastTime
 	for _, part := range partsOf(c) {
 		if lo, hi, _, ok := (&planner{}).times(&part); ok {
 			from, to = max(from, lo), min(to, hi)
 		}
 	}
 	return from, to
+}
+
+// requiresStall reports whether one of the conditions that must all hold selects only stalled executions.
+func requiresStall(c *search.Condition) bool {
+	return slices.ContainsFunc(partsOf(c), func(part search.Condition) bool { return part.RequiresStall() })
 }
 
 // wantsOpen reports whether only open records satisfy c.
@@ -96,7 +101,7 @@ func wantedTypes(c *search.Condition) ([]string, bool) {
 // taskTimes gives the latest start of an execution whose records satisfy c, and the
 // earliest end.
 func taskTimes(c *search.Condition) (lo, hi types.Millis) {
-	lo, hi = firstTime, state.LastTime
+	lo, hi = state.FirstTime, state.LastTime
 	for _, part := range partsOf(c) {
 		if part.Kind != search.OfNumber || len(part.Values) == 0 || !part.Values[0].Whole {
 			continue

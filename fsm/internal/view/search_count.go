@@ -25,6 +25,8 @@ const (
 type Tally struct {
 	Of      [types.Terminated + 1]int // by Status
 	Partial bool                      // the budget was reached, so the counts are lower bounds
+	// Stalls has the largest counts by function and step, if the query selects whole groups of stalled executions.
+	Stalls []StallCount
 }
 
 // Tally counts the executions that a query selects, ignoring its Status, order and page. It returns the same errors
@@ -35,14 +37,18 @@ func (v View) Tally(q Query) (Tally, error) {
 		return Tally{}, err
 	}
 	var t Tally
-	spans, past := PlanSearch(v, s.Condition(), false).Spans, q.Past
+	path := PlanSearch(v, s.Condition(), false)
+	if !s.HasText() {
+		t.Stalls = v.countStalls(path)
+	}
+	spans := path.Spans
 	if t.fromCounters(s, func(c *search.Condition) (int, bool) { a := PlanSearch(v, c, false); return a.Rows, a.exact }) {
 		spans = nil
 	}
-	if past != nil && t.fromCounters(s, func(c *search.Condition) (int, bool) { return countPast(q.Past, c) }) {
-		past = nil
+	if q.Past != nil && t.fromCounters(s, func(c *search.Condition) (int, bool) { return countPast(q.Past, c) }) {
+		q.Past = nil
 	}
-	t.Partial, err = eachSelected(v, s, spans, past, func(x render.ExecutionSubject) { t.Of[x.E.Status]++ })
+	t.Partial, err = eachSelected(v, s, &q, spans, func(x render.ExecutionSubject) { t.Of[x.E.Status]++ })
 	return t, err
 }
 
@@ -98,7 +104,7 @@ func (v View) TallyDefinitions(q Query) (all []DefinitionTally, partial bool, er
 		return nil, false, err
 	}
 	places := map[string]int{}
-	partial, err = eachSelected(v, s, PlanSearch(v, s.Condition(), false).Spans, q.Past, func(x render.ExecutionSubject) {
+	partial, err = eachSelected(v, s, &q, PlanSearch(v, s.Condition(), false).Spans, func(x render.ExecutionSubject) {
 		name := x.S.PlanOf(x.E).Name
 		if _, ok := places[name]; !ok {
 			places[name] = len(all)
@@ -122,10 +128,10 @@ func (v View) counting(q Query) (*search.Search, error) {
 	return s, wrongQuery(err)
 }
 
-// eachSelected visits the matching executions in spans and in past, newest first, within tallyBudget.
-func eachSelected(v View, s *search.Search, spans []span, past Past, visit func(render.ExecutionSubject)) (partial bool, err error) {
-	l := NewTimeline(v, spans, NewPastQuery(s, state.TimeKey{}, false).narrowTo(s.Condition()), past)
-	l.needs = s.Needs()
+// eachSelected visits the matching executions in spans and in q.Past, newest first, within tallyBudget.
+func eachSelected(v View, s *search.Search, q *Query, spans []span, visit func(render.ExecutionSubject)) (partial bool, err error) {
+	l := NewTimeline(v, spans, NewPastQuery(s, state.TimeKey{}, false).narrowTo(s.Condition()), q.Past)
+	l.needs, l.canceled = s.Needs(), q.Canceled
 	defer l.close()
 	for budget := tallyBudget; ; {
 		outside := l.kept

@@ -94,6 +94,8 @@ func (r *spanReader) fill() bool {
 		r.readType()
 	case spanStatus:
 		r.readStatus()
+	case spanStalled:
+		StateOf(r.v).StallIndex.Scan(state.StallKey{Group: r.stalls, TimeKey: r.at}, r.oldest, r.take)
 	}
 	r.done = len(r.buf) < chunk
 	if len(r.buf) == 0 {
@@ -172,10 +174,6 @@ func (r *spanReader) sorted() []state.TimeKey {
 				break
 			}
 			keep(k.Exec)
-		}
-	case spanStalled:
-		for id := range r.v.Stalled() {
-			keep(id)
 		}
 	case spanChildren:
 		for k := range StateOf(r.v).ByParent.From(state.ParentKey{Parent: r.exec}) {

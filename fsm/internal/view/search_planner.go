@@ -24,9 +24,10 @@ type accessPath struct {
 type span struct {
 	kind   spanKind
 	status types.Status
-	text   string       // definition name, correlation id
-	exec   types.ExecID // itself, or its parent
-	lo, hi types.Millis // created within them, both included
+	text   string            // definition name, correlation id
+	exec   types.ExecID      // itself, or its parent
+	stalls *state.StallGroup // nil for all stalled executions
+	lo, hi types.Millis      // created within them, both included
 }
 
 type spanKind uint8
@@ -35,14 +36,11 @@ const (
 	spanTime        spanKind = iota // ByTime
 	spanType                        // ByType of a name
 	spanStatus                      // ByStatus of a status and name
+	spanStalled                     // StallIndex of a group
 	spanCorrelation                 // ByCorrelation, sorted by time when opened
 	spanChildren                    // ByParent, sorted by time when opened
-	spanStalled                     // stalled, sorted by time when opened
 	spanOne                         // one execution
 )
-
-// firstTime is earlier than the creation time of every execution.
-const firstTime types.Millis = -1 << 63
 
 // maxSpans bounds the spans of one walk; what needs more walks along time.
 const maxSpans = 1024
@@ -51,10 +49,10 @@ const maxSpans = 1024
 // condition on tasks.
 func PlanSearch(v View, c *search.Condition, ofTasks bool) accessPath {
 	p := planner{v: v, tasks: ofTasks}
-	if a, ok := p.access(c, firstTime, state.LastTime); ok {
+	if a, ok := p.access(c, state.FirstTime, state.LastTime); ok {
 		return a
 	}
-	a := p.sized([]span{{kind: spanTime, lo: firstTime, hi: state.LastTime}})
+	a := p.sized([]span{{kind: spanTime, lo: state.FirstTime, hi: state.LastTime}})
 	a.exact = c.Op == query.And && len(c.Kids) == 0
 	return a
 }
@@ -89,6 +87,9 @@ func (p *planner) access(c *search.Condition, lo, hi types.Millis) (accessPath, 
 		a := p.sized([]span{{kind: spanTime, lo: max(lo, low), hi: min(hi, high)}})
 		a.exact = exact
 		return a, true
+	}
+	if c.RequiresStall() {
+		return p.stalls([]search.Condition{*c}, lo, hi), true
 	}
 	spans, ok := p.leaf(c, lo, hi)
 	if !ok {
@@ -129,6 +130,11 @@ func (p *planner) both(c *search.Condition, lo, hi types.Millis) (accessPath, bo
 	}
 	best := p.sized([]span{{kind: spanTime, lo: lo, hi: hi}})
 	best.exact = best.exact && covered == len(c.Kids)
+	if requiresStall(c) {
+		if best, found = p.stalls(c.Kids, lo, hi), true; best.exact {
+			return best, true
+		}
+	}
 	for i := range c.Kids {
 		if _, _, _, timed := p.times(&c.Kids[i]); timed {
 			continue
@@ -179,7 +185,7 @@ func (p *planner) pair(a, b *search.Condition, lo, hi types.Millis) (accessPath,
 // times reads a condition on the time of the start. Exact says that the bounds are all
 // that it says.
 func (p *planner) times(c *search.Condition) (lo, hi types.Millis, exact, ok bool) {
-	lo, hi = firstTime, state.LastTime
+	lo, hi = state.FirstTime, state.LastTime
 	if p.tasks || c.Field != search.Start || len(c.Values) == 0 || !c.Values[0].Whole {
 		return lo, hi, false, false
 	}
@@ -188,7 +194,7 @@ func (p *planner) times(c *search.Condition) (lo, hi types.Millis, exact, ok boo
 	case query.Equal:
 		return at, at, true, true
 	case query.Less:
-		return lo, max(at, firstTime+1) - 1, at > firstTime, true
+		return lo, max(at, state.FirstTime+1) - 1, at > state.FirstTime, true
 	case query.LessOrEqual:
 		return lo, at, true, true
 	case query.Greater:
@@ -205,9 +211,6 @@ func (p *planner) times(c *search.Condition) (lo, hi types.Millis, exact, ok boo
 
 // leaf gives the ranges of a condition that an index answers.
 func (p *planner) leaf(c *search.Condition, lo, hi types.Millis) (spans []span, ok bool) {
-	if c.RequiresStall() {
-		return []span{{kind: spanStalled, lo: lo, hi: hi}}, true
-	}
 	if c.Field == search.WorkflowType {
 		names, ok := p.names(c)
 		for _, name := range names {
@@ -339,7 +342,7 @@ func (v View) spanRows(s *span) (rows int, exact bool) {
 		t := StateOf(v).ByCorrelation
 		return t.Rank(state.CorrelationKey{Corr: s.text}) - t.Rank(state.CorrelationKey{Corr: s.text, Exec: state.NewestExec}), false
 	case spanStalled:
-		return StateOf(v).Stalled.Len(), false
+		return StateOf(v).StallIndex.Count(s.stalls, s.lo, s.hi), true
 	case spanChildren:
 		t := StateOf(v).ByParent
 		return t.Rank(state.ParentKey{Parent: s.exec, Exec: state.NewestExec}) - t.Rank(state.ParentKey{Parent: s.exec}), false

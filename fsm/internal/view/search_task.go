@@ -36,7 +36,7 @@ func (v View) SearchTasks(q Query) (TaskPage, error) {
 	if err != nil {
 		return TaskPage{}, wrongQuery(err)
 	}
-	x := &taskSearch{Search: s, v: v, access: PlanSearch(v, s.Condition(), true), past: q.Past, line: &timeline{v: v}}
+	x := &taskSearch{Search: s, v: v, access: PlanSearch(v, s.Condition(), true), past: q.Past, canceled: q.Canceled, line: &timeline{v: v}}
 	if err := s.Run(-1, x.tasks); err != nil {
 		return TaskPage{}, err
 	}
@@ -82,10 +82,11 @@ func (v View) SearchByTasks(q Query) (Page, error) {
 // taskSearch gives a search the records that it looks at.
 type taskSearch struct {
 	*search.Search
-	v      View
-	access accessPath
-	past   Past
-	line   *timeline // finds again what the search has been given
+	v        View
+	access   accessPath
+	past     Past
+	canceled func() error // see Query.Canceled
+	line     *timeline    // finds again what the search has been given
 }
 
 type yieldSubject = func(search.Position, search.Subject) bool
@@ -114,7 +115,7 @@ func (s *taskSearch) tasks(yield yieldSubject) {
 	q.To = min(q.To, hi)
 	l := NewTimeline(s.v, s.access.Spans, q, past)
 	defer l.close()
-	s.line = l
+	s.line, l.canceled = l, s.canceled
 	if behind.Serial != 0 {
 		e, ok := l.find(KeyAt(behind).Exec)
 		if ok && !s.recordsOf(l.view(), e, behind.Serial+1, yield) {

@@ -20,6 +20,8 @@ type timeline struct {
 	oldest bool
 	needs  [][]uint64 // in an execution search, skips executions in State that lack these terms
 
+	canceled func() error // see Query.Canceled
+
 	next   state.TimeKey // next execution in State
 	more   bool
 	kept   *types.Kept // next archived execution
@@ -64,6 +66,11 @@ func (l *timeline) view() View {
 // take returns the next execution. After an error, it stops early and leaves the error in failed.
 func (l *timeline) take() (state.TimeKey, *state.Execution, bool) {
 	for l.failed == nil && (l.more || l.kept != nil) {
+		if l.canceled != nil {
+			if l.failed = l.canceled(); l.failed != nil {
+				break
+			}
+		}
 		k := l.next
 		if l.kept != nil {
 			out := state.TimeKey{Created: l.kept.Created, Exec: l.kept.Exec}

@@ -12,7 +12,7 @@ import (
 // addHealth sets the outcomes of a build, and the problems of a canary.
 func addHealth(v fsm.View, b *fsm.BuildInfo, m *apiv1.Build) {
 	h := v.BuildHealth(b.Name)
-	m.Total, m.Recent, m.StallsTruncated = wireOutcomes(b.Total, h.Total), wireOutcomes(b.Recent, h.Recent), h.Truncated
+	m.Total, m.Recent = wireOutcomes(b.Total, h.Total), wireOutcomes(b.Recent, h.Recent)
 	if b.State == fsm.BuildCanary {
 		m.Unhealthy = isWorse(m.Recent, recentOutcomes(v, v.PromotedBuilds(b.Application)[0]))
 		m.MissesOutsideCalls = v.MissesOutsideCalls(b.Name)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
@@ -89,8 +90,8 @@ func waitReason(r *fsm.Reason) *apiv1.WaitReason {
 // workerLookupTime limits how long an unreachable node can delay an explanation.
 const workerLookupTime = 250 * time.Millisecond
 
-// explainWorkers corrects the reasons of tasks whose workers are connected, but do not respond, are blocked or belong to
-// another program. State has no record of connections, so it reports that such a queue has no worker.
+// explainWorkers corrects the reasons of tasks whose workers are connected, but do not respond, are blocked, are full or
+// belong to another program. State has no record of connections, so it reports that such a queue has no worker.
 func explainWorkers(ctx context.Context, n *node.Node, v fsm.View, reasons []fsm.Reason) {
 	queued := func(r fsm.Reason) bool { return r.Kind == fsm.WhyNoWorker || r.Kind == fsm.WhyBehind }
 	if n.Deps.Overview == nil || !slices.ContainsFunc(reasons, func(r fsm.Reason) bool { return queued(r) || r.Kind == fsm.WhyLeased }) {
@@ -99,6 +100,7 @@ func explainWorkers(ctx context.Context, n *node.Node, v fsm.View, reasons []fsm
 	ctx, cancel := context.WithTimeout(ctx, workerLookupTime)
 	defer cancel()
 	all, _ := n.Workers(ctx)
+	loads := sync.OnceValue(v.WorkerLoads)
 	for i := range reasons {
 		r := &reasons[i]
 		if r.Kind == fsm.WhyLeased {
@@ -107,7 +109,7 @@ func explainWorkers(ctx context.Context, n *node.Node, v fsm.View, reasons []fsm
 		if !queued(*r) {
 			continue
 		}
-		switch text := cmp.Or(describeSilentWorker(all, r.Queue, r.Caller), describeBlockedWorker(all, r), describeMissingProgram(all, r)); {
+		switch text := cmp.Or(describeSilentWorker(all, r.Queue, r.Caller), describeBlockedWorker(all, r), describeMissingProgram(all, r), describeFullWorkers(all, loads, r)); {
 		case text == "":
 		case r.Kind == fsm.WhyNoWorker:
 			r.Text = text
@@ -143,6 +145,30 @@ func describeBlockedWorker(all []node.Worker, r *fsm.Reason) (text string) {
 		}
 	}
 	return text
+}
+
+// describeFullWorkers names the step that occupies the most slots of a queue's workers. It returns "" unless the queue
+// has workers with a stream, and none of them has a free slot.
+func describeFullWorkers(all []node.Worker, loads func() map[string]fsm.WorkerLoad, r *fsm.Reason) string {
+	name, load := "", fsm.WorkerLoad{}
+	for _, w := range all {
+		switch {
+		case !slices.Contains(w.Queues, r.Queue), !w.MayRun(r.Caller), w.Silent > 0:
+		case w.Free > 0, w.Polls:
+			return ""
+		case loads()[w.Name].Tasks > load.Tasks:
+			name, load = w.Name, loads()[w.Name]
+		}
+	}
+	if name == "" {
+		return ""
+	}
+	slots := fmt.Sprintf("%d slots", load.Tasks)
+	if load.Tasks == 1 {
+		slots = "1 slot"
+	}
+	return fmt.Sprintf("The workers of %q have no free slot. %q occupies %s of worker %q. Add workers, or limit that step with a policy: docs/policies.md.",
+		r.Queue, load.Step, slots, name)
 }
 
 // describeMissingProgram explains why the workers of a queue do not receive an own step. It returns "" if one of them

@@ -19,7 +19,7 @@ func (x *executions) List(ctx context.Context, req *apiv1.ListExecutionsRequest)
 	q := fsm.Query{
 		Definition: req.Definition, Status: fsm.Status(req.Status), Correlation: req.Correlation,
 		Where: req.Query, Text: req.Text, Sort: req.Sort, After: req.Cursor, Limit: int(req.Limit), Count: req.Count,
-		Search: req.Search, Reserve: wire.Reserver(ctx),
+		Search: req.Search, Reserve: wire.Reserver(ctx), Canceled: ctx.Err,
 	}
 	if err := prepareQuery(x.node, &q, req.TimeZone); err != nil {
 		return nil, wire.ReadError(err)
@@ -32,23 +32,34 @@ func (x *executions) List(ctx context.Context, req *apiv1.ListExecutionsRequest)
 		return nil, err
 	}
 	q.Past = x.node.MeteredPast(ctx, v)
-	page, err := v.Search(q)
+	page, mode, err := searchExecutions(v, q, req.PreferKey && !req.Tally)
 	if err != nil {
 		return nil, wire.ReadError(err)
 	}
 	resp := &apiv1.ListExecutionsResponse{
 		Next: page.Next, Total: int64(page.Total), Partial: page.Partial, Position: wire.Position(v).String(),
-		SearchMode: searchMode(&q, false),
+		SearchMode: mode,
 	}
 	for i := range page.Items {
 		resp.Executions = append(resp.Executions, execution(x.node, &page.Items[i]))
 	}
 	if req.Tally {
-		if resp.Statuses, resp.StatusesPartial, err = tally(ctx, x.node, v, q); err != nil {
+		if err := addTally(ctx, x.node, v, q, resp); err != nil {
 			return nil, wire.ReadError(err)
 		}
 	}
 	return resp, nil
+}
+
+// searchExecutions returns a page, and the search_mode of its response.
+func searchExecutions(v fsm.View, q fsm.Query, preferKey bool) (fsm.Page, string, error) {
+	if preferKey {
+		if page, found, err := v.SearchKey(q); found || err != nil {
+			return page, "key", err
+		}
+	}
+	page, err := v.Search(q)
+	return page, searchMode(&q, false), err
 }
 
 // prepareQuery checks the selectors of a query and sets its time zone.
@@ -89,27 +100,30 @@ func refuseBlank(q *fsm.Query) error {
 // countWithin bounds how long a count reads executions from the disk: pages ask again and again.
 const countWithin = time.Second
 
-// tally counts what a query selects, by the names of statuses.
-func tally(ctx context.Context, n *node.Node, v fsm.View, q fsm.Query) (statuses map[string]int64, partial bool, err error) {
+// addTally adds the counts of the executions that a query selects to a response.
+func addTally(ctx context.Context, n *node.Node, v fsm.View, q fsm.Query, resp *apiv1.ListExecutionsResponse) error {
 	ctx, cancel := context.WithTimeout(ctx, countWithin)
 	defer cancel()
 	q.Past = n.MeteredPast(ctx, v)
 	t, err := v.Tally(q)
 	late := ctx.Err() != nil
 	if err != nil && !late {
-		return nil, false, err
+		return err
 	}
-	statuses = map[string]int64{}
+	resp.Statuses, resp.StatusesPartial = map[string]int64{}, t.Partial || late
 	for status := fsm.Running; status <= fsm.Terminated; status++ {
-		statuses[status.String()] = int64(t.Of[status])
+		resp.Statuses[status.String()] = int64(t.Of[status])
 	}
-	return statuses, t.Partial || late, nil
+	for i := range t.Stalls {
+		resp.Stalls = append(resp.Stalls, &apiv1.StallCount{Count: int64(t.Stalls[i].Count), Oldest: execution(n, &t.Stalls[i].Oldest)})
+	}
+	return nil
 }
 
 // List gives a page of the tasks that are asked for.
 func (t *tasks) List(ctx context.Context, req *apiv1.ListTasksRequest) (*apiv1.ListTasksResponse, error) {
 	q := fsm.Query{Where: req.Query, Text: req.Text, Sort: req.Sort, After: req.Cursor, Limit: int(req.Limit), Count: req.Count, Reserve: wire.Reserver(ctx)}
-	q.Search = req.Search
+	q.Search, q.Canceled = req.Search, ctx.Err
 	if err := prepareQuery(t.node, &q, req.TimeZone); err != nil {
 		return nil, wire.ReadError(err)
 	}

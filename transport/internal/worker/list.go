@@ -30,6 +30,8 @@ func (w *Service) List(ctx context.Context, req *apiv1.ListWorkersRequest) (*api
 		return cmp.Or(strings.Compare(a.Name, b.Name), cmp.Compare(a.Silent, b.Silent), strings.Compare(a.Node, b.Node))
 	})
 	resp, leases, now := &apiv1.ListWorkersResponse{Unreached: unreached}, w.leases(ctx), time.Now()
+	v, _ := w.node.Gate.Stale(ctx)
+	loads := v.WorkerLoads()
 	var m *apiv1.Worker
 	for _, x := range all {
 		if x.Polls && x.Silent > PollerShown && leases[x.Name] == 0 {
@@ -37,6 +39,7 @@ func (w *Service) List(ctx context.Context, req *apiv1.ListWorkersRequest) (*api
 		}
 		if name := wire.ValidText(x.Name); m == nil || m.Name != name {
 			m = &apiv1.Worker{Name: name, Node: x.Node, Polls: x.Polls, Leased: leases[x.Name], Seen: timestamppb.New(now.Add(-x.Silent))}
+			m.BusiestStep, m.BusiestStepSlots = wire.ValidText(loads[x.Name].Step), int32(loads[x.Name].Tasks)
 			resp.Workers = append(resp.Workers, m)
 		}
 		for _, q := range x.Queues {
@@ -52,7 +55,6 @@ func (w *Service) List(ctx context.Context, req *apiv1.ListWorkersRequest) (*api
 		m.Queues, m.Free, m.Rate = slices.Compact(m.Queues), m.Free+int32(x.Free), m.Rate+x.Rate
 	}
 	if req.GetClashes() {
-		v, _ := w.node.Gate.Stale(ctx)
 		resp.Clashes, resp.Conflicts = stepClashes(v, all), nameConflicts(v, all)
 	}
 	return resp, nil

@@ -371,8 +371,9 @@ export interface GetExecutionResponse { execution?: Execution; tasks?: Task[]; n
 export interface RemainingCompensation { number?: number; name?: string; input?: string; earlierRound?: boolean; inDoubt?: boolean; reason?: string; idempotencyKey?: string; compensatedKey?: string; }
 export interface FindExecutionRequest { definition?: string; key?: string; scope?: string; read?: Read; }
 export interface FindExecutionResponse { executionId?: string; position?: string; }
-export interface ListExecutionsRequest { definition?: string; status?: ExecutionStatus; correlation?: string; cursor?: string; limit?: number; read?: Read; query?: string; text?: string; sort?: string; count?: boolean; tally?: boolean; search?: string; timeZone?: string; }
-export interface ListExecutionsResponse { executions?: Execution[]; next?: string; total?: string; position?: string; partial?: boolean; statuses?: Record<string, string>; statusesPartial?: boolean; searchMode?: string; }
+export interface ListExecutionsRequest { definition?: string; status?: ExecutionStatus; correlation?: string; cursor?: string; limit?: number; read?: Read; query?: string; text?: string; sort?: string; count?: boolean; tally?: boolean; search?: string; timeZone?: string; preferKey?: boolean; }
+export interface ListExecutionsResponse { executions?: Execution[]; next?: string; total?: string; position?: string; partial?: boolean; statuses?: Record<string, string>; statusesPartial?: boolean; searchMode?: string; stalls?: StallCount[]; }
+export interface StallCount { count?: string; oldest?: Execution; }
 export interface WaitExecutionRequest { executionId?: string; timeoutMillis?: number; atLeast?: string; untilRefs?: string[]; }
 export interface WaitExecutionResponse { ended?: boolean; execution?: Execution; position?: string; reached?: Task; }
 export interface StartAndWaitRequest { start?: StartExecutionRequest; timeoutMillis?: number; untilRefs?: string[]; requestId?: string; }
@@ -637,7 +638,7 @@ export interface ListWorkersRequest { clashes?: boolean; }
 export interface ListWorkersResponse { workers?: Worker[]; unreached?: string[]; clashes?: StepClash[]; conflicts?: NameConflict[]; }
 export interface NameConflict { kind?: string; name?: string; owner?: string; other?: string; build?: string; }
 export interface StepClash { queue?: string; workers?: string[]; stepWorker?: string; unrestrictedTasks?: boolean; inWorkflow?: boolean; defaultsInCode?: boolean; }
-export interface Worker { name?: string; node?: string; queues?: string[]; polls?: boolean; free?: number; leased?: number; rate?: number; seen?: string; blockedMillis?: string; blockedQueues?: string[]; overdue?: number; }
+export interface Worker { name?: string; node?: string; queues?: string[]; polls?: boolean; free?: number; leased?: number; rate?: number; seen?: string; blockedMillis?: string; blockedQueues?: string[]; overdue?: number; busiestStep?: string; busiestStepSlots?: number; }
 export interface WorkRequest { hello?: Hello; credit?: number; reports?: Report[]; heartbeat?: Heartbeat; }
 export interface Heartbeat { received?: string; leases?: string[]; blockedMillis?: string; blockedQueues?: string[]; }
 export interface Hello { worker?: string; queues?: string[]; held?: HeldLease[]; returnOthers?: boolean; stream?: string; leaseMillis?: string; leaseOverrides?: boolean; functionProtocol?: number; heartbeatMillis?: string; local?: HeldLease[]; sharedSteps?: string[]; otherFunctions?: string[]; }

@@ -22,7 +22,7 @@ const (
 	stallsEvery = 5 * time.Second
 	// stallsWithin is the timeout of one search, which must not delay the next frame for long.
 	stallsWithin = 2 * time.Second
-	// stallsLimit is the maximum number of stalled executions that top reads and counts.
+	// stallsLimit is the number of stalled executions that top reads, and counts itself if the node provides no counts.
 	stallsLimit = 500
 )
 
@@ -42,7 +42,7 @@ func (s topStalls) refreshed(ctx context.Context, c *pawl.Client) topStalls {
 	ctx, cancel := context.WithTimeout(ctx, stallsWithin)
 	defer cancel()
 	page, err := c.Executions().List(ctx, &apiv1.ListExecutionsRequest{
-		Query: "stalled = true", Limit: stallsLimit, Read: &apiv1.Read{Consistency: apiv1.Read_STALE},
+		Query: "stalled = true", Limit: stallsLimit, Tally: true, Read: &apiv1.Read{Consistency: apiv1.Read_STALE},
 	})
 	return topStalls{page: page, err: err, taken: time.Now()}
 }
@@ -58,24 +58,30 @@ func (s topStalls) rows() []string {
 	if s.err != nil && !s.isUnavailable() {
 		return []string{"could not search for stalled executions: " + cli.InLine(s.err.Error())}
 	}
-	byFunction := map[string][]*apiv1.Execution{}
-	for _, e := range s.page.GetExecutions() {
-		byFunction[e.Definition] = append(byFunction[e.Definition], e)
+	counts, more := s.page.GetStalls(), ""
+	if len(counts) == 0 {
+		for _, e := range s.page.GetExecutions() {
+			counts = append(counts, &apiv1.StallCount{Count: 1, Oldest: e})
+		}
+		if s.page.GetNext() != "" {
+			more = "+"
+		}
 	}
-	if len(byFunction) == 0 {
+	if len(counts) == 0 {
 		return nil
 	}
-	more := ""
-	if s.page.Next != "" {
-		more = "+"
+	byFunction := map[string]*apiv1.StallCount{}
+	for _, c := range counts {
+		name := c.Oldest.Definition
+		byFunction[name] = &apiv1.StallCount{Count: byFunction[name].GetCount() + c.Count, Oldest: cmp.Or(byFunction[name].GetOldest(), c.Oldest)}
 	}
 	names := slices.SortedFunc(maps.Keys(byFunction), func(a, b string) int {
-		return cmp.Or(cmp.Compare(len(byFunction[b]), len(byFunction[a])), cmp.Compare(a, b))
+		return cmp.Or(cmp.Compare(byFunction[b].Count, byFunction[a].Count), cmp.Compare(a, b))
 	})
 	return cli.TableLines(func(t *cli.Table) {
 		for _, name := range names {
-			reason, _, _ := strings.Cut(byFunction[name][0].StallReason, "\n")
-			t.WideRow(name, fmt.Sprint(len(byFunction[name]), more), work.RootCause(reason))
+			reason, _, _ := strings.Cut(byFunction[name].Oldest.StallReason, "\n")
+			t.WideRow(name, fmt.Sprint(byFunction[name].Count, more), work.RootCause(reason))
 		}
 	}, "STALLED", "EXECUTIONS", "REASON")
 }

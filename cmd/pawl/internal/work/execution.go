@@ -109,6 +109,7 @@ and a date covers its whole day.`,
 					req.Query, req.Search = args[0], ""
 				}
 			}
+			req.PreferKey = !quiet && !g.JSON() && cli.IsTerminal(cmd.OutOrStdout()) // Scripts get all matches.
 			if stalled {
 				req.Query = onlyStalled(req.Query)
 			}
@@ -169,6 +170,9 @@ func printExecutions(g *cli.Globals, cmd *cobra.Command, res *apiv1.ListExecutio
 	}
 	if err := cli.PrintFitted(cmd.OutOrStdout(), rows, "TASKS", "VERSION", "ENDED", "CREATED", "CORRELATION", "KEY", "REASON"); err != nil {
 		return err
+	}
+	if res.SearchMode == "key" {
+		cmd.PrintErrln("Listed by key. To find all executions that contain this text, use --text.")
 	}
 	return restOfList(cmd, count, res)
 }

@@ -132,7 +132,7 @@ type Build struct {
 	Unhealthy bool `protobuf:"varint,40,opt,name=unhealthy,proto3" json:"unhealthy,omitempty"`
 	// For a canary: its steps have callers outside the application, whose calls stay on the current build.
 	MissesOutsideCalls bool `protobuf:"varint,41,opt,name=misses_outside_calls,json=missesOutsideCalls,proto3" json:"misses_outside_calls,omitempty"`
-	// The counts of stalled and parked executions are lower bounds, because there are too many to read.
+	// The counts of stalled and parked executions are lower bounds. Only nodes of older versions set it.
 	StallsTruncated bool `protobuf:"varint,42,opt,name=stalls_truncated,json=stallsTruncated,proto3" json:"stalls_truncated,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache

@@ -199,7 +199,7 @@ func (x ResolveCallRequest_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ResolveCallRequest_Action.Descriptor instead.
 func (ResolveCallRequest_Action) EnumDescriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{38, 0}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{39, 0}
 }
 
 // The operations. Each behaves like the call with the same name.
@@ -290,7 +290,7 @@ func (x BulkExecutionsRequest_Verb) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use BulkExecutionsRequest_Verb.Descriptor instead.
 func (BulkExecutionsRequest_Verb) EnumDescriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{58, 0}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{59, 0}
 }
 
 // Execution is one run of a definition.
@@ -1638,7 +1638,10 @@ type ListExecutionsRequest struct {
 	// The time zone of dates and times in query, text and search that have no zone of their own: an
 	// IANA name such as Asia/Tokyo, or an offset such as +09:00. The default is UTC. Send the zone in
 	// which you display times. A date covers its whole day.
-	TimeZone      string `protobuf:"bytes,13,opt,name=time_zone,json=timeZone,proto3" json:"time_zone,omitempty"`
+	TimeZone string `protobuf:"bytes,13,opt,name=time_zone,json=timeZone,proto3" json:"time_zone,omitempty"`
+	// If search is exactly the idempotency key of some executions, return only those. That needs no
+	// scan, but omits the executions that merely contain the text. It is ignored with tally.
+	PreferKey     bool `protobuf:"varint,14,opt,name=prefer_key,json=preferKey,proto3" json:"prefer_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1764,6 +1767,13 @@ func (x *ListExecutionsRequest) GetTimeZone() string {
 	return ""
 }
 
+func (x *ListExecutionsRequest) GetPreferKey() bool {
+	if x != nil {
+		return x.PreferKey
+	}
+	return false
+}
+
 type ListExecutionsResponse struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Executions []*Execution           `protobuf:"bytes,1,rep,name=executions,proto3" json:"executions,omitempty"`
@@ -1776,13 +1786,16 @@ type ListExecutionsResponse struct {
 	Partial bool `protobuf:"varint,5,opt,name=partial,proto3" json:"partial,omitempty"`
 	// With tally: the number of matches for each status name, ignoring the request's status and cursor
 	// fields. The counts have the same position as the executions. Filters on definition and status
-	// use counters; other conditions require a scan.
+	// use counters, also together with conditions on stalls; other conditions require a scan.
 	Statuses map[string]int64 `protobuf:"bytes,6,rep,name=statuses,proto3" json:"statuses,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// That scan reached its limit, so the counts are lower bounds.
 	StatusesPartial bool `protobuf:"varint,7,opt,name=statuses_partial,json=statusesPartial,proto3" json:"statuses_partial,omitempty"`
-	// How the request's search field was read: "conditions" or "lookup". It is empty if the request had
-	// none, or if the node is older than the field and has ignored it.
-	SearchMode    string `protobuf:"bytes,8,opt,name=search_mode,json=searchMode,proto3" json:"search_mode,omitempty"`
+	// How the request's search field was read: "conditions", "lookup", or "key" with prefer_key. It is
+	// empty if the request had none, or if the node is older than the field and has ignored it.
+	SearchMode string `protobuf:"bytes,8,opt,name=search_mode,json=searchMode,proto3" json:"search_mode,omitempty"`
+	// With tally: the 100 largest counts by function and step, largest first. They are set if the query
+	// selects only stalled executions, by nothing but definition, status, build, start time and stall fields.
+	Stalls        []*StallCount `protobuf:"bytes,9,rep,name=stalls,proto3" json:"stalls,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1873,6 +1886,67 @@ func (x *ListExecutionsResponse) GetSearchMode() string {
 	return ""
 }
 
+func (x *ListExecutionsResponse) GetStalls() []*StallCount {
+	if x != nil {
+		return x.Stalls
+	}
+	return nil
+}
+
+// StallCount is the number of executions of a function that are stalled at one step.
+type StallCount struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Count int64                  `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	// The oldest of them. Its fields definition and stalled_at name the function and the step.
+	Oldest        *Execution `protobuf:"bytes,2,opt,name=oldest,proto3" json:"oldest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StallCount) Reset() {
+	*x = StallCount{}
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StallCount) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StallCount) ProtoMessage() {}
+
+func (x *StallCount) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StallCount.ProtoReflect.Descriptor instead.
+func (*StallCount) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *StallCount) GetCount() int64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *StallCount) GetOldest() *Execution {
+	if x != nil {
+		return x.Oldest
+	}
+	return nil
+}
+
 type WaitExecutionRequest struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
@@ -1890,7 +1964,7 @@ type WaitExecutionRequest struct {
 
 func (x *WaitExecutionRequest) Reset() {
 	*x = WaitExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1902,7 +1976,7 @@ func (x *WaitExecutionRequest) String() string {
 func (*WaitExecutionRequest) ProtoMessage() {}
 
 func (x *WaitExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1915,7 +1989,7 @@ func (x *WaitExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitExecutionRequest.ProtoReflect.Descriptor instead.
 func (*WaitExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{11}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *WaitExecutionRequest) GetExecutionId() string {
@@ -1960,7 +2034,7 @@ type WaitExecutionResponse struct {
 
 func (x *WaitExecutionResponse) Reset() {
 	*x = WaitExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[12]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1972,7 +2046,7 @@ func (x *WaitExecutionResponse) String() string {
 func (*WaitExecutionResponse) ProtoMessage() {}
 
 func (x *WaitExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[12]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1985,7 +2059,7 @@ func (x *WaitExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitExecutionResponse.ProtoReflect.Descriptor instead.
 func (*WaitExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{12}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *WaitExecutionResponse) GetEnded() bool {
@@ -2030,7 +2104,7 @@ type StartAndWaitRequest struct {
 
 func (x *StartAndWaitRequest) Reset() {
 	*x = StartAndWaitRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[13]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2042,7 +2116,7 @@ func (x *StartAndWaitRequest) String() string {
 func (*StartAndWaitRequest) ProtoMessage() {}
 
 func (x *StartAndWaitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[13]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2055,7 +2129,7 @@ func (x *StartAndWaitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartAndWaitRequest.ProtoReflect.Descriptor instead.
 func (*StartAndWaitRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{13}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *StartAndWaitRequest) GetStart() *StartExecutionRequest {
@@ -2107,7 +2181,7 @@ type StartAndWaitResponse struct {
 
 func (x *StartAndWaitResponse) Reset() {
 	*x = StartAndWaitResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[14]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2119,7 +2193,7 @@ func (x *StartAndWaitResponse) String() string {
 func (*StartAndWaitResponse) ProtoMessage() {}
 
 func (x *StartAndWaitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[14]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2132,7 +2206,7 @@ func (x *StartAndWaitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartAndWaitResponse.ProtoReflect.Descriptor instead.
 func (*StartAndWaitResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{14}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *StartAndWaitResponse) GetExecutionId() string {
@@ -2202,7 +2276,7 @@ type WatchExecutionRequest struct {
 
 func (x *WatchExecutionRequest) Reset() {
 	*x = WatchExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[15]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2214,7 +2288,7 @@ func (x *WatchExecutionRequest) String() string {
 func (*WatchExecutionRequest) ProtoMessage() {}
 
 func (x *WatchExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[15]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2227,7 +2301,7 @@ func (x *WatchExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchExecutionRequest.ProtoReflect.Descriptor instead.
 func (*WatchExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{15}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *WatchExecutionRequest) GetExecutionId() string {
@@ -2269,7 +2343,7 @@ type WatchExecutionResponse struct {
 
 func (x *WatchExecutionResponse) Reset() {
 	*x = WatchExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[16]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2281,7 +2355,7 @@ func (x *WatchExecutionResponse) String() string {
 func (*WatchExecutionResponse) ProtoMessage() {}
 
 func (x *WatchExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[16]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2294,7 +2368,7 @@ func (x *WatchExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchExecutionResponse.ProtoReflect.Descriptor instead.
 func (*WatchExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{16}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *WatchExecutionResponse) GetExecution() *Execution {
@@ -2387,7 +2461,7 @@ type ExecutionChange struct {
 
 func (x *ExecutionChange) Reset() {
 	*x = ExecutionChange{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[17]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2399,7 +2473,7 @@ func (x *ExecutionChange) String() string {
 func (*ExecutionChange) ProtoMessage() {}
 
 func (x *ExecutionChange) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[17]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2412,7 +2486,7 @@ func (x *ExecutionChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutionChange.ProtoReflect.Descriptor instead.
 func (*ExecutionChange) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{17}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ExecutionChange) GetKind() string {
@@ -2512,7 +2586,7 @@ type SignalExecutionRequest struct {
 
 func (x *SignalExecutionRequest) Reset() {
 	*x = SignalExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[18]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2524,7 +2598,7 @@ func (x *SignalExecutionRequest) String() string {
 func (*SignalExecutionRequest) ProtoMessage() {}
 
 func (x *SignalExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[18]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2537,7 +2611,7 @@ func (x *SignalExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalExecutionRequest.ProtoReflect.Descriptor instead.
 func (*SignalExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{18}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SignalExecutionRequest) GetExecutionId() string {
@@ -2607,7 +2681,7 @@ type SignalExecutionResponse struct {
 
 func (x *SignalExecutionResponse) Reset() {
 	*x = SignalExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[19]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2619,7 +2693,7 @@ func (x *SignalExecutionResponse) String() string {
 func (*SignalExecutionResponse) ProtoMessage() {}
 
 func (x *SignalExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[19]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2632,7 +2706,7 @@ func (x *SignalExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalExecutionResponse.ProtoReflect.Descriptor instead.
 func (*SignalExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{19}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SignalExecutionResponse) GetTaskId() string {
@@ -2682,7 +2756,7 @@ type PushMessageRequest struct {
 
 func (x *PushMessageRequest) Reset() {
 	*x = PushMessageRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[20]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2694,7 +2768,7 @@ func (x *PushMessageRequest) String() string {
 func (*PushMessageRequest) ProtoMessage() {}
 
 func (x *PushMessageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[20]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2707,7 +2781,7 @@ func (x *PushMessageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushMessageRequest.ProtoReflect.Descriptor instead.
 func (*PushMessageRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{20}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *PushMessageRequest) GetExecutionId() string {
@@ -2741,7 +2815,7 @@ type PushMessageResponse struct {
 
 func (x *PushMessageResponse) Reset() {
 	*x = PushMessageResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[21]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2753,7 +2827,7 @@ func (x *PushMessageResponse) String() string {
 func (*PushMessageResponse) ProtoMessage() {}
 
 func (x *PushMessageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[21]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2766,7 +2840,7 @@ func (x *PushMessageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushMessageResponse.ProtoReflect.Descriptor instead.
 func (*PushMessageResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{21}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *PushMessageResponse) GetMessageId() string {
@@ -2795,7 +2869,7 @@ type PauseExecutionRequest struct {
 
 func (x *PauseExecutionRequest) Reset() {
 	*x = PauseExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[22]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2807,7 +2881,7 @@ func (x *PauseExecutionRequest) String() string {
 func (*PauseExecutionRequest) ProtoMessage() {}
 
 func (x *PauseExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[22]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2820,7 +2894,7 @@ func (x *PauseExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseExecutionRequest.ProtoReflect.Descriptor instead.
 func (*PauseExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{22}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *PauseExecutionRequest) GetExecutionId() string {
@@ -2853,7 +2927,7 @@ type PauseExecutionResponse struct {
 
 func (x *PauseExecutionResponse) Reset() {
 	*x = PauseExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[23]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2865,7 +2939,7 @@ func (x *PauseExecutionResponse) String() string {
 func (*PauseExecutionResponse) ProtoMessage() {}
 
 func (x *PauseExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[23]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2878,7 +2952,7 @@ func (x *PauseExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseExecutionResponse.ProtoReflect.Descriptor instead.
 func (*PauseExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{23}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *PauseExecutionResponse) GetPosition() string {
@@ -2900,7 +2974,7 @@ type ResumeExecutionRequest struct {
 
 func (x *ResumeExecutionRequest) Reset() {
 	*x = ResumeExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[24]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2912,7 +2986,7 @@ func (x *ResumeExecutionRequest) String() string {
 func (*ResumeExecutionRequest) ProtoMessage() {}
 
 func (x *ResumeExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[24]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2925,7 +2999,7 @@ func (x *ResumeExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeExecutionRequest.ProtoReflect.Descriptor instead.
 func (*ResumeExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{24}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ResumeExecutionRequest) GetExecutionId() string {
@@ -2958,7 +3032,7 @@ type ResumeExecutionResponse struct {
 
 func (x *ResumeExecutionResponse) Reset() {
 	*x = ResumeExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[25]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2970,7 +3044,7 @@ func (x *ResumeExecutionResponse) String() string {
 func (*ResumeExecutionResponse) ProtoMessage() {}
 
 func (x *ResumeExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[25]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2983,7 +3057,7 @@ func (x *ResumeExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeExecutionResponse.ProtoReflect.Descriptor instead.
 func (*ResumeExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{25}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ResumeExecutionResponse) GetPosition() string {
@@ -3006,7 +3080,7 @@ type TerminateExecutionRequest struct {
 
 func (x *TerminateExecutionRequest) Reset() {
 	*x = TerminateExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[26]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3018,7 +3092,7 @@ func (x *TerminateExecutionRequest) String() string {
 func (*TerminateExecutionRequest) ProtoMessage() {}
 
 func (x *TerminateExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[26]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3031,7 +3105,7 @@ func (x *TerminateExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TerminateExecutionRequest.ProtoReflect.Descriptor instead.
 func (*TerminateExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{26}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *TerminateExecutionRequest) GetExecutionId() string {
@@ -3071,7 +3145,7 @@ type TerminateExecutionResponse struct {
 
 func (x *TerminateExecutionResponse) Reset() {
 	*x = TerminateExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[27]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3083,7 +3157,7 @@ func (x *TerminateExecutionResponse) String() string {
 func (*TerminateExecutionResponse) ProtoMessage() {}
 
 func (x *TerminateExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[27]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3096,7 +3170,7 @@ func (x *TerminateExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TerminateExecutionResponse.ProtoReflect.Descriptor instead.
 func (*TerminateExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{27}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *TerminateExecutionResponse) GetPosition() string {
@@ -3128,7 +3202,7 @@ type CompensateExecutionRequest struct {
 
 func (x *CompensateExecutionRequest) Reset() {
 	*x = CompensateExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[28]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3140,7 +3214,7 @@ func (x *CompensateExecutionRequest) String() string {
 func (*CompensateExecutionRequest) ProtoMessage() {}
 
 func (x *CompensateExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[28]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3153,7 +3227,7 @@ func (x *CompensateExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompensateExecutionRequest.ProtoReflect.Descriptor instead.
 func (*CompensateExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{28}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CompensateExecutionRequest) GetExecutionId() string {
@@ -3211,7 +3285,7 @@ type CompensateExecutionResponse struct {
 
 func (x *CompensateExecutionResponse) Reset() {
 	*x = CompensateExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[29]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3223,7 +3297,7 @@ func (x *CompensateExecutionResponse) String() string {
 func (*CompensateExecutionResponse) ProtoMessage() {}
 
 func (x *CompensateExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[29]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3236,7 +3310,7 @@ func (x *CompensateExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompensateExecutionResponse.ProtoReflect.Descriptor instead.
 func (*CompensateExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{29}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CompensateExecutionResponse) GetPosition() string {
@@ -3282,7 +3356,7 @@ type ResolveCompensationsRequest struct {
 
 func (x *ResolveCompensationsRequest) Reset() {
 	*x = ResolveCompensationsRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[30]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3294,7 +3368,7 @@ func (x *ResolveCompensationsRequest) String() string {
 func (*ResolveCompensationsRequest) ProtoMessage() {}
 
 func (x *ResolveCompensationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[30]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3307,7 +3381,7 @@ func (x *ResolveCompensationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveCompensationsRequest.ProtoReflect.Descriptor instead.
 func (*ResolveCompensationsRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{30}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ResolveCompensationsRequest) GetExecutionId() string {
@@ -3372,7 +3446,7 @@ type ResolveCompensationsResponse struct {
 
 func (x *ResolveCompensationsResponse) Reset() {
 	*x = ResolveCompensationsResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[31]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3384,7 +3458,7 @@ func (x *ResolveCompensationsResponse) String() string {
 func (*ResolveCompensationsResponse) ProtoMessage() {}
 
 func (x *ResolveCompensationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[31]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3397,7 +3471,7 @@ func (x *ResolveCompensationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveCompensationsResponse.ProtoReflect.Descriptor instead.
 func (*ResolveCompensationsResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{31}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ResolveCompensationsResponse) GetPosition() string {
@@ -3435,7 +3509,7 @@ type CancelExecutionRequest struct {
 
 func (x *CancelExecutionRequest) Reset() {
 	*x = CancelExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[32]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3447,7 +3521,7 @@ func (x *CancelExecutionRequest) String() string {
 func (*CancelExecutionRequest) ProtoMessage() {}
 
 func (x *CancelExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[32]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3460,7 +3534,7 @@ func (x *CancelExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelExecutionRequest.ProtoReflect.Descriptor instead.
 func (*CancelExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{32}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CancelExecutionRequest) GetExecutionId() string {
@@ -3502,7 +3576,7 @@ type CancelExecutionResponse struct {
 
 func (x *CancelExecutionResponse) Reset() {
 	*x = CancelExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[33]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3514,7 +3588,7 @@ func (x *CancelExecutionResponse) String() string {
 func (*CancelExecutionResponse) ProtoMessage() {}
 
 func (x *CancelExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[33]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3527,7 +3601,7 @@ func (x *CancelExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelExecutionResponse.ProtoReflect.Descriptor instead.
 func (*CancelExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{33}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CancelExecutionResponse) GetPosition() string {
@@ -3565,7 +3639,7 @@ type RestartExecutionRequest struct {
 
 func (x *RestartExecutionRequest) Reset() {
 	*x = RestartExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[34]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3577,7 +3651,7 @@ func (x *RestartExecutionRequest) String() string {
 func (*RestartExecutionRequest) ProtoMessage() {}
 
 func (x *RestartExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[34]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3590,7 +3664,7 @@ func (x *RestartExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartExecutionRequest.ProtoReflect.Descriptor instead.
 func (*RestartExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{34}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RestartExecutionRequest) GetExecutionId() string {
@@ -3661,7 +3735,7 @@ type RestartExecutionResponse struct {
 
 func (x *RestartExecutionResponse) Reset() {
 	*x = RestartExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[35]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3673,7 +3747,7 @@ func (x *RestartExecutionResponse) String() string {
 func (*RestartExecutionResponse) ProtoMessage() {}
 
 func (x *RestartExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[35]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3686,7 +3760,7 @@ func (x *RestartExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartExecutionResponse.ProtoReflect.Descriptor instead.
 func (*RestartExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{35}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *RestartExecutionResponse) GetPosition() string {
@@ -3740,7 +3814,7 @@ type RetryExecutionRequest struct {
 
 func (x *RetryExecutionRequest) Reset() {
 	*x = RetryExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[36]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3752,7 +3826,7 @@ func (x *RetryExecutionRequest) String() string {
 func (*RetryExecutionRequest) ProtoMessage() {}
 
 func (x *RetryExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[36]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3765,7 +3839,7 @@ func (x *RetryExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryExecutionRequest.ProtoReflect.Descriptor instead.
 func (*RetryExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{36}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RetryExecutionRequest) GetExecutionId() string {
@@ -3853,7 +3927,7 @@ type RetryExecutionResponse struct {
 
 func (x *RetryExecutionResponse) Reset() {
 	*x = RetryExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[37]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3865,7 +3939,7 @@ func (x *RetryExecutionResponse) String() string {
 func (*RetryExecutionResponse) ProtoMessage() {}
 
 func (x *RetryExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[37]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3878,7 +3952,7 @@ func (x *RetryExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryExecutionResponse.ProtoReflect.Descriptor instead.
 func (*RetryExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{37}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *RetryExecutionResponse) GetPosition() string {
@@ -3931,7 +4005,7 @@ type ResolveCallRequest struct {
 
 func (x *ResolveCallRequest) Reset() {
 	*x = ResolveCallRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[38]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3943,7 +4017,7 @@ func (x *ResolveCallRequest) String() string {
 func (*ResolveCallRequest) ProtoMessage() {}
 
 func (x *ResolveCallRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[38]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3956,7 +4030,7 @@ func (x *ResolveCallRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveCallRequest.ProtoReflect.Descriptor instead.
 func (*ResolveCallRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{38}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ResolveCallRequest) GetExecutionId() string {
@@ -4024,7 +4098,7 @@ type ResolveCallResponse struct {
 
 func (x *ResolveCallResponse) Reset() {
 	*x = ResolveCallResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[39]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4036,7 +4110,7 @@ func (x *ResolveCallResponse) String() string {
 func (*ResolveCallResponse) ProtoMessage() {}
 
 func (x *ResolveCallResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[39]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4049,7 +4123,7 @@ func (x *ResolveCallResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveCallResponse.ProtoReflect.Descriptor instead.
 func (*ResolveCallResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{39}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ResolveCallResponse) GetPosition() string {
@@ -4095,7 +4169,7 @@ type RerunExecutionRequest struct {
 
 func (x *RerunExecutionRequest) Reset() {
 	*x = RerunExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[40]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4107,7 +4181,7 @@ func (x *RerunExecutionRequest) String() string {
 func (*RerunExecutionRequest) ProtoMessage() {}
 
 func (x *RerunExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[40]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4120,7 +4194,7 @@ func (x *RerunExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RerunExecutionRequest.ProtoReflect.Descriptor instead.
 func (*RerunExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{40}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *RerunExecutionRequest) GetExecutionId() string {
@@ -4233,7 +4307,7 @@ type RerunExecutionResponse struct {
 
 func (x *RerunExecutionResponse) Reset() {
 	*x = RerunExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[41]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4245,7 +4319,7 @@ func (x *RerunExecutionResponse) String() string {
 func (*RerunExecutionResponse) ProtoMessage() {}
 
 func (x *RerunExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[41]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4258,7 +4332,7 @@ func (x *RerunExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RerunExecutionResponse.ProtoReflect.Descriptor instead.
 func (*RerunExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{41}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RerunExecutionResponse) GetPosition() string {
@@ -4299,7 +4373,7 @@ type SkipExecutionRequest struct {
 
 func (x *SkipExecutionRequest) Reset() {
 	*x = SkipExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[42]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4311,7 +4385,7 @@ func (x *SkipExecutionRequest) String() string {
 func (*SkipExecutionRequest) ProtoMessage() {}
 
 func (x *SkipExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[42]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4324,7 +4398,7 @@ func (x *SkipExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkipExecutionRequest.ProtoReflect.Descriptor instead.
 func (*SkipExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{42}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *SkipExecutionRequest) GetExecutionId() string {
@@ -4380,7 +4454,7 @@ type SkipExecutionResponse struct {
 
 func (x *SkipExecutionResponse) Reset() {
 	*x = SkipExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[43]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4392,7 +4466,7 @@ func (x *SkipExecutionResponse) String() string {
 func (*SkipExecutionResponse) ProtoMessage() {}
 
 func (x *SkipExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[43]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4405,7 +4479,7 @@ func (x *SkipExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkipExecutionResponse.ProtoReflect.Descriptor instead.
 func (*SkipExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{43}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SkipExecutionResponse) GetTaskId() string {
@@ -4438,7 +4512,7 @@ type JumpExecutionRequest struct {
 
 func (x *JumpExecutionRequest) Reset() {
 	*x = JumpExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[44]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4450,7 +4524,7 @@ func (x *JumpExecutionRequest) String() string {
 func (*JumpExecutionRequest) ProtoMessage() {}
 
 func (x *JumpExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[44]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4463,7 +4537,7 @@ func (x *JumpExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JumpExecutionRequest.ProtoReflect.Descriptor instead.
 func (*JumpExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{44}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *JumpExecutionRequest) GetExecutionId() string {
@@ -4510,7 +4584,7 @@ type JumpExecutionResponse struct {
 
 func (x *JumpExecutionResponse) Reset() {
 	*x = JumpExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[45]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4522,7 +4596,7 @@ func (x *JumpExecutionResponse) String() string {
 func (*JumpExecutionResponse) ProtoMessage() {}
 
 func (x *JumpExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[45]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4535,7 +4609,7 @@ func (x *JumpExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JumpExecutionResponse.ProtoReflect.Descriptor instead.
 func (*JumpExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{45}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *JumpExecutionResponse) GetPosition() string {
@@ -4571,7 +4645,7 @@ type UpgradeExecutionRequest struct {
 
 func (x *UpgradeExecutionRequest) Reset() {
 	*x = UpgradeExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[46]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4583,7 +4657,7 @@ func (x *UpgradeExecutionRequest) String() string {
 func (*UpgradeExecutionRequest) ProtoMessage() {}
 
 func (x *UpgradeExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[46]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4596,7 +4670,7 @@ func (x *UpgradeExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradeExecutionRequest.ProtoReflect.Descriptor instead.
 func (*UpgradeExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{46}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *UpgradeExecutionRequest) GetExecutionId() string {
@@ -4685,7 +4759,7 @@ type UpgradeExecutionResponse struct {
 
 func (x *UpgradeExecutionResponse) Reset() {
 	*x = UpgradeExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[47]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4697,7 +4771,7 @@ func (x *UpgradeExecutionResponse) String() string {
 func (*UpgradeExecutionResponse) ProtoMessage() {}
 
 func (x *UpgradeExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[47]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4710,7 +4784,7 @@ func (x *UpgradeExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradeExecutionResponse.ProtoReflect.Descriptor instead.
 func (*UpgradeExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{47}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *UpgradeExecutionResponse) GetVersion() int32 {
@@ -4764,7 +4838,7 @@ type SetExecutionVariablesRequest struct {
 
 func (x *SetExecutionVariablesRequest) Reset() {
 	*x = SetExecutionVariablesRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[48]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4776,7 +4850,7 @@ func (x *SetExecutionVariablesRequest) String() string {
 func (*SetExecutionVariablesRequest) ProtoMessage() {}
 
 func (x *SetExecutionVariablesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[48]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4789,7 +4863,7 @@ func (x *SetExecutionVariablesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetExecutionVariablesRequest.ProtoReflect.Descriptor instead.
 func (*SetExecutionVariablesRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{48}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *SetExecutionVariablesRequest) GetExecutionId() string {
@@ -4836,7 +4910,7 @@ type SetExecutionVariablesResponse struct {
 
 func (x *SetExecutionVariablesResponse) Reset() {
 	*x = SetExecutionVariablesResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[49]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4848,7 +4922,7 @@ func (x *SetExecutionVariablesResponse) String() string {
 func (*SetExecutionVariablesResponse) ProtoMessage() {}
 
 func (x *SetExecutionVariablesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[49]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4861,7 +4935,7 @@ func (x *SetExecutionVariablesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetExecutionVariablesResponse.ProtoReflect.Descriptor instead.
 func (*SetExecutionVariablesResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{49}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *SetExecutionVariablesResponse) GetPosition() string {
@@ -4888,7 +4962,7 @@ type ResetExecutionCallbacksRequest struct {
 
 func (x *ResetExecutionCallbacksRequest) Reset() {
 	*x = ResetExecutionCallbacksRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[50]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4900,7 +4974,7 @@ func (x *ResetExecutionCallbacksRequest) String() string {
 func (*ResetExecutionCallbacksRequest) ProtoMessage() {}
 
 func (x *ResetExecutionCallbacksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[50]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4913,7 +4987,7 @@ func (x *ResetExecutionCallbacksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetExecutionCallbacksRequest.ProtoReflect.Descriptor instead.
 func (*ResetExecutionCallbacksRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{50}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ResetExecutionCallbacksRequest) GetExecutionId() string {
@@ -4960,7 +5034,7 @@ type ResetExecutionCallbacksResponse struct {
 
 func (x *ResetExecutionCallbacksResponse) Reset() {
 	*x = ResetExecutionCallbacksResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[51]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4972,7 +5046,7 @@ func (x *ResetExecutionCallbacksResponse) String() string {
 func (*ResetExecutionCallbacksResponse) ProtoMessage() {}
 
 func (x *ResetExecutionCallbacksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[51]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4985,7 +5059,7 @@ func (x *ResetExecutionCallbacksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetExecutionCallbacksResponse.ProtoReflect.Descriptor instead.
 func (*ResetExecutionCallbacksResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{51}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ResetExecutionCallbacksResponse) GetPosition() string {
@@ -5005,7 +5079,7 @@ type DecideExecutionRequest struct {
 
 func (x *DecideExecutionRequest) Reset() {
 	*x = DecideExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[52]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5017,7 +5091,7 @@ func (x *DecideExecutionRequest) String() string {
 func (*DecideExecutionRequest) ProtoMessage() {}
 
 func (x *DecideExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[52]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5030,7 +5104,7 @@ func (x *DecideExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideExecutionRequest.ProtoReflect.Descriptor instead.
 func (*DecideExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{52}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *DecideExecutionRequest) GetExecutionId() string {
@@ -5056,7 +5130,7 @@ type DecideExecutionResponse struct {
 
 func (x *DecideExecutionResponse) Reset() {
 	*x = DecideExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[53]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5068,7 +5142,7 @@ func (x *DecideExecutionResponse) String() string {
 func (*DecideExecutionResponse) ProtoMessage() {}
 
 func (x *DecideExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[53]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5081,7 +5155,7 @@ func (x *DecideExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideExecutionResponse.ProtoReflect.Descriptor instead.
 func (*DecideExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{53}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *DecideExecutionResponse) GetPosition() string {
@@ -5103,7 +5177,7 @@ type DeleteExecutionRequest struct {
 
 func (x *DeleteExecutionRequest) Reset() {
 	*x = DeleteExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[54]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5115,7 +5189,7 @@ func (x *DeleteExecutionRequest) String() string {
 func (*DeleteExecutionRequest) ProtoMessage() {}
 
 func (x *DeleteExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[54]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5128,7 +5202,7 @@ func (x *DeleteExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteExecutionRequest.ProtoReflect.Descriptor instead.
 func (*DeleteExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{54}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *DeleteExecutionRequest) GetExecutionId() string {
@@ -5161,7 +5235,7 @@ type DeleteExecutionResponse struct {
 
 func (x *DeleteExecutionResponse) Reset() {
 	*x = DeleteExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[55]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5173,7 +5247,7 @@ func (x *DeleteExecutionResponse) String() string {
 func (*DeleteExecutionResponse) ProtoMessage() {}
 
 func (x *DeleteExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[55]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5186,7 +5260,7 @@ func (x *DeleteExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteExecutionResponse.ProtoReflect.Descriptor instead.
 func (*DeleteExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{55}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *DeleteExecutionResponse) GetPosition() string {
@@ -5211,7 +5285,7 @@ type DeleteExecutionTreeRequest struct {
 
 func (x *DeleteExecutionTreeRequest) Reset() {
 	*x = DeleteExecutionTreeRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[56]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5223,7 +5297,7 @@ func (x *DeleteExecutionTreeRequest) String() string {
 func (*DeleteExecutionTreeRequest) ProtoMessage() {}
 
 func (x *DeleteExecutionTreeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[56]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5236,7 +5310,7 @@ func (x *DeleteExecutionTreeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteExecutionTreeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteExecutionTreeRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{56}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *DeleteExecutionTreeRequest) GetExecutionId() string {
@@ -5281,7 +5355,7 @@ type DeleteExecutionTreeResponse struct {
 
 func (x *DeleteExecutionTreeResponse) Reset() {
 	*x = DeleteExecutionTreeResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[57]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5293,7 +5367,7 @@ func (x *DeleteExecutionTreeResponse) String() string {
 func (*DeleteExecutionTreeResponse) ProtoMessage() {}
 
 func (x *DeleteExecutionTreeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[57]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5306,7 +5380,7 @@ func (x *DeleteExecutionTreeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteExecutionTreeResponse.ProtoReflect.Descriptor instead.
 func (*DeleteExecutionTreeResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{57}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *DeleteExecutionTreeResponse) GetDeleted() uint32 {
@@ -5380,7 +5454,7 @@ type BulkExecutionsRequest struct {
 
 func (x *BulkExecutionsRequest) Reset() {
 	*x = BulkExecutionsRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[58]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5392,7 +5466,7 @@ func (x *BulkExecutionsRequest) String() string {
 func (*BulkExecutionsRequest) ProtoMessage() {}
 
 func (x *BulkExecutionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[58]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5405,7 +5479,7 @@ func (x *BulkExecutionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BulkExecutionsRequest.ProtoReflect.Descriptor instead.
 func (*BulkExecutionsRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{58}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *BulkExecutionsRequest) GetVerb() BulkExecutionsRequest_Verb {
@@ -5573,7 +5647,7 @@ type BulkExecutionsResponse struct {
 
 func (x *BulkExecutionsResponse) Reset() {
 	*x = BulkExecutionsResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[59]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5585,7 +5659,7 @@ func (x *BulkExecutionsResponse) String() string {
 func (*BulkExecutionsResponse) ProtoMessage() {}
 
 func (x *BulkExecutionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[59]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5598,7 +5672,7 @@ func (x *BulkExecutionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BulkExecutionsResponse.ProtoReflect.Descriptor instead.
 func (*BulkExecutionsResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{59}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *BulkExecutionsResponse) GetResults() []*BulkResult {
@@ -5632,7 +5706,7 @@ type BulkResult struct {
 
 func (x *BulkResult) Reset() {
 	*x = BulkResult{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[60]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5644,7 +5718,7 @@ func (x *BulkResult) String() string {
 func (*BulkResult) ProtoMessage() {}
 
 func (x *BulkResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[60]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5657,7 +5731,7 @@ func (x *BulkResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BulkResult.ProtoReflect.Descriptor instead.
 func (*BulkResult) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{60}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *BulkResult) GetExecutionId() string {
@@ -5702,7 +5776,7 @@ type ExplainExecutionRequest struct {
 
 func (x *ExplainExecutionRequest) Reset() {
 	*x = ExplainExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[61]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5714,7 +5788,7 @@ func (x *ExplainExecutionRequest) String() string {
 func (*ExplainExecutionRequest) ProtoMessage() {}
 
 func (x *ExplainExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[61]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5727,7 +5801,7 @@ func (x *ExplainExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainExecutionRequest.ProtoReflect.Descriptor instead.
 func (*ExplainExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{61}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ExplainExecutionRequest) GetId() string {
@@ -5766,7 +5840,7 @@ type ExplainExecutionResponse struct {
 
 func (x *ExplainExecutionResponse) Reset() {
 	*x = ExplainExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[62]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5778,7 +5852,7 @@ func (x *ExplainExecutionResponse) String() string {
 func (*ExplainExecutionResponse) ProtoMessage() {}
 
 func (x *ExplainExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[62]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5791,7 +5865,7 @@ func (x *ExplainExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainExecutionResponse.ProtoReflect.Descriptor instead.
 func (*ExplainExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{62}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ExplainExecutionResponse) GetStatus() Execution_Status {
@@ -5867,7 +5941,7 @@ type WaitReason struct {
 
 func (x *WaitReason) Reset() {
 	*x = WaitReason{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[63]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5879,7 +5953,7 @@ func (x *WaitReason) String() string {
 func (*WaitReason) ProtoMessage() {}
 
 func (x *WaitReason) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[63]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5892,7 +5966,7 @@ func (x *WaitReason) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitReason.ProtoReflect.Descriptor instead.
 func (*WaitReason) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{63}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *WaitReason) GetTaskId() string {
@@ -6024,7 +6098,7 @@ type Remedy struct {
 
 func (x *Remedy) Reset() {
 	*x = Remedy{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[64]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6036,7 +6110,7 @@ func (x *Remedy) String() string {
 func (*Remedy) ProtoMessage() {}
 
 func (x *Remedy) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[64]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6049,7 +6123,7 @@ func (x *Remedy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Remedy.ProtoReflect.Descriptor instead.
 func (*Remedy) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{64}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Remedy) GetExecutionId() string {
@@ -6118,7 +6192,7 @@ type InspectExecutionRequest struct {
 
 func (x *InspectExecutionRequest) Reset() {
 	*x = InspectExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[65]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6130,7 +6204,7 @@ func (x *InspectExecutionRequest) String() string {
 func (*InspectExecutionRequest) ProtoMessage() {}
 
 func (x *InspectExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[65]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6143,7 +6217,7 @@ func (x *InspectExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectExecutionRequest.ProtoReflect.Descriptor instead.
 func (*InspectExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{65}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *InspectExecutionRequest) GetExecutionId() string {
@@ -6196,7 +6270,7 @@ type InspectExecutionResponse struct {
 
 func (x *InspectExecutionResponse) Reset() {
 	*x = InspectExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[66]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6208,7 +6282,7 @@ func (x *InspectExecutionResponse) String() string {
 func (*InspectExecutionResponse) ProtoMessage() {}
 
 func (x *InspectExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[66]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6221,7 +6295,7 @@ func (x *InspectExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectExecutionResponse.ProtoReflect.Descriptor instead.
 func (*InspectExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{66}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *InspectExecutionResponse) GetExecution() *Execution {
@@ -6326,7 +6400,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[67]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6338,7 +6412,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[67]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6351,7 +6425,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{67}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Batch) GetBranch() []*BranchLevel {
@@ -6410,7 +6484,7 @@ type BatchItem struct {
 
 func (x *BatchItem) Reset() {
 	*x = BatchItem{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[68]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6422,7 +6496,7 @@ func (x *BatchItem) String() string {
 func (*BatchItem) ProtoMessage() {}
 
 func (x *BatchItem) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[68]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6435,7 +6509,7 @@ func (x *BatchItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchItem.ProtoReflect.Descriptor instead.
 func (*BatchItem) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{68}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *BatchItem) GetItem() uint32 {
@@ -6475,7 +6549,7 @@ type Fold struct {
 
 func (x *Fold) Reset() {
 	*x = Fold{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[69]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6487,7 +6561,7 @@ func (x *Fold) String() string {
 func (*Fold) ProtoMessage() {}
 
 func (x *Fold) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[69]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6500,7 +6574,7 @@ func (x *Fold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fold.ProtoReflect.Descriptor instead.
 func (*Fold) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{69}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Fold) GetSerial() uint32 {
@@ -6548,7 +6622,7 @@ type Intervention struct {
 
 func (x *Intervention) Reset() {
 	*x = Intervention{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[70]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6560,7 +6634,7 @@ func (x *Intervention) String() string {
 func (*Intervention) ProtoMessage() {}
 
 func (x *Intervention) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[70]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6573,7 +6647,7 @@ func (x *Intervention) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Intervention.ProtoReflect.Descriptor instead.
 func (*Intervention) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{70}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Intervention) GetVerb() string {
@@ -6630,7 +6704,7 @@ type SessionRequest struct {
 
 func (x *SessionRequest) Reset() {
 	*x = SessionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[71]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6642,7 +6716,7 @@ func (x *SessionRequest) String() string {
 func (*SessionRequest) ProtoMessage() {}
 
 func (x *SessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[71]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6655,7 +6729,7 @@ func (x *SessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRequest.ProtoReflect.Descriptor instead.
 func (*SessionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{71}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *SessionRequest) GetStarts() []*SessionStart {
@@ -6685,7 +6759,7 @@ type SessionStart struct {
 
 func (x *SessionStart) Reset() {
 	*x = SessionStart{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[72]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6697,7 +6771,7 @@ func (x *SessionStart) String() string {
 func (*SessionStart) ProtoMessage() {}
 
 func (x *SessionStart) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[72]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6710,7 +6784,7 @@ func (x *SessionStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionStart.ProtoReflect.Descriptor instead.
 func (*SessionStart) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{72}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *SessionStart) GetCall() uint64 {
@@ -6744,7 +6818,7 @@ type SessionWait struct {
 
 func (x *SessionWait) Reset() {
 	*x = SessionWait{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[73]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6756,7 +6830,7 @@ func (x *SessionWait) String() string {
 func (*SessionWait) ProtoMessage() {}
 
 func (x *SessionWait) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[73]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6769,7 +6843,7 @@ func (x *SessionWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionWait.ProtoReflect.Descriptor instead.
 func (*SessionWait) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{73}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *SessionWait) GetCall() uint64 {
@@ -6797,7 +6871,7 @@ type SessionResponse struct {
 
 func (x *SessionResponse) Reset() {
 	*x = SessionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[74]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6809,7 +6883,7 @@ func (x *SessionResponse) String() string {
 func (*SessionResponse) ProtoMessage() {}
 
 func (x *SessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[74]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6822,7 +6896,7 @@ func (x *SessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionResponse.ProtoReflect.Descriptor instead.
 func (*SessionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{74}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *SessionResponse) GetStarted() []*SessionStarted {
@@ -6864,7 +6938,7 @@ type SessionStarted struct {
 
 func (x *SessionStarted) Reset() {
 	*x = SessionStarted{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[75]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6876,7 +6950,7 @@ func (x *SessionStarted) String() string {
 func (*SessionStarted) ProtoMessage() {}
 
 func (x *SessionStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[75]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6889,7 +6963,7 @@ func (x *SessionStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionStarted.ProtoReflect.Descriptor instead.
 func (*SessionStarted) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{75}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *SessionStarted) GetCall() uint64 {
@@ -6951,7 +7025,7 @@ type SessionEnded struct {
 
 func (x *SessionEnded) Reset() {
 	*x = SessionEnded{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[76]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6963,7 +7037,7 @@ func (x *SessionEnded) String() string {
 func (*SessionEnded) ProtoMessage() {}
 
 func (x *SessionEnded) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[76]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6976,7 +7050,7 @@ func (x *SessionEnded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionEnded.ProtoReflect.Descriptor instead.
 func (*SessionEnded) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{76}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *SessionEnded) GetCall() uint64 {
@@ -7039,7 +7113,7 @@ type ExportExecutionsRequest struct {
 
 func (x *ExportExecutionsRequest) Reset() {
 	*x = ExportExecutionsRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[77]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7051,7 +7125,7 @@ func (x *ExportExecutionsRequest) String() string {
 func (*ExportExecutionsRequest) ProtoMessage() {}
 
 func (x *ExportExecutionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[77]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7064,7 +7138,7 @@ func (x *ExportExecutionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportExecutionsRequest.ProtoReflect.Descriptor instead.
 func (*ExportExecutionsRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{77}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ExportExecutionsRequest) GetBehind() string {
@@ -7089,7 +7163,7 @@ type ExportExecutionsResponse struct {
 
 func (x *ExportExecutionsResponse) Reset() {
 	*x = ExportExecutionsResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[78]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7101,7 +7175,7 @@ func (x *ExportExecutionsResponse) String() string {
 func (*ExportExecutionsResponse) ProtoMessage() {}
 
 func (x *ExportExecutionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[78]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7114,7 +7188,7 @@ func (x *ExportExecutionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportExecutionsResponse.ProtoReflect.Descriptor instead.
 func (*ExportExecutionsResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{78}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ExportExecutionsResponse) GetData() []byte {
@@ -7309,7 +7383,7 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x04read\x18\x04 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"V\n" +
 	"\x15FindExecutionResponse\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x1a\n" +
-	"\bposition\x18\x02 \x01(\tR\bposition\"\x84\x03\n" +
+	"\bposition\x18\x02 \x01(\tR\bposition\"\xa3\x03\n" +
 	"\x15ListExecutionsRequest\x12\x1e\n" +
 	"\n" +
 	"definition\x18\x01 \x01(\tR\n" +
@@ -7326,7 +7400,9 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	" \x01(\bR\x05count\x12\x14\n" +
 	"\x05tally\x18\v \x01(\bR\x05tally\x12\x16\n" +
 	"\x06search\x18\f \x01(\tR\x06search\x12\x1b\n" +
-	"\ttime_zone\x18\r \x01(\tR\btimeZone\"\x88\x03\n" +
+	"\ttime_zone\x18\r \x01(\tR\btimeZone\x12\x1d\n" +
+	"\n" +
+	"prefer_key\x18\x0e \x01(\bR\tpreferKey\"\xb9\x03\n" +
 	"\x16ListExecutionsResponse\x126\n" +
 	"\n" +
 	"executions\x18\x01 \x03(\v2\x16.pawl.api.v1.ExecutionR\n" +
@@ -7338,10 +7414,15 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\bstatuses\x18\x06 \x03(\v21.pawl.api.v1.ListExecutionsResponse.StatusesEntryR\bstatuses\x12)\n" +
 	"\x10statuses_partial\x18\a \x01(\bR\x0fstatusesPartial\x12\x1f\n" +
 	"\vsearch_mode\x18\b \x01(\tR\n" +
-	"searchMode\x1a;\n" +
+	"searchMode\x12/\n" +
+	"\x06stalls\x18\t \x03(\v2\x17.pawl.api.v1.StallCountR\x06stalls\x1a;\n" +
 	"\rStatusesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\x9a\x01\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"R\n" +
+	"\n" +
+	"StallCount\x12\x14\n" +
+	"\x05count\x18\x01 \x01(\x03R\x05count\x12.\n" +
+	"\x06oldest\x18\x02 \x01(\v2\x16.pawl.api.v1.ExecutionR\x06oldest\"\x9a\x01\n" +
 	"\x14WaitExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12%\n" +
 	"\x0etimeout_millis\x18\x02 \x01(\x05R\rtimeoutMillis\x12\x19\n" +
@@ -7855,7 +7936,7 @@ func file_pawl_api_v1_execution_proto_rawDescGZIP() []byte {
 }
 
 var file_pawl_api_v1_execution_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_pawl_api_v1_execution_proto_msgTypes = make([]protoimpl.MessageInfo, 85)
+var file_pawl_api_v1_execution_proto_msgTypes = make([]protoimpl.MessageInfo, 86)
 var file_pawl_api_v1_execution_proto_goTypes = []any{
 	(Execution_Status)(0),                   // 0: pawl.api.v1.Execution.Status
 	(StartExecutionRequest_Strategy)(0),     // 1: pawl.api.v1.StartExecutionRequest.Strategy
@@ -7872,242 +7953,245 @@ var file_pawl_api_v1_execution_proto_goTypes = []any{
 	(*FindExecutionResponse)(nil),           // 12: pawl.api.v1.FindExecutionResponse
 	(*ListExecutionsRequest)(nil),           // 13: pawl.api.v1.ListExecutionsRequest
 	(*ListExecutionsResponse)(nil),          // 14: pawl.api.v1.ListExecutionsResponse
-	(*WaitExecutionRequest)(nil),            // 15: pawl.api.v1.WaitExecutionRequest
-	(*WaitExecutionResponse)(nil),           // 16: pawl.api.v1.WaitExecutionResponse
-	(*StartAndWaitRequest)(nil),             // 17: pawl.api.v1.StartAndWaitRequest
-	(*StartAndWaitResponse)(nil),            // 18: pawl.api.v1.StartAndWaitResponse
-	(*WatchExecutionRequest)(nil),           // 19: pawl.api.v1.WatchExecutionRequest
-	(*WatchExecutionResponse)(nil),          // 20: pawl.api.v1.WatchExecutionResponse
-	(*ExecutionChange)(nil),                 // 21: pawl.api.v1.ExecutionChange
-	(*SignalExecutionRequest)(nil),          // 22: pawl.api.v1.SignalExecutionRequest
-	(*SignalExecutionResponse)(nil),         // 23: pawl.api.v1.SignalExecutionResponse
-	(*PushMessageRequest)(nil),              // 24: pawl.api.v1.PushMessageRequest
-	(*PushMessageResponse)(nil),             // 25: pawl.api.v1.PushMessageResponse
-	(*PauseExecutionRequest)(nil),           // 26: pawl.api.v1.PauseExecutionRequest
-	(*PauseExecutionResponse)(nil),          // 27: pawl.api.v1.PauseExecutionResponse
-	(*ResumeExecutionRequest)(nil),          // 28: pawl.api.v1.ResumeExecutionRequest
-	(*ResumeExecutionResponse)(nil),         // 29: pawl.api.v1.ResumeExecutionResponse
-	(*TerminateExecutionRequest)(nil),       // 30: pawl.api.v1.TerminateExecutionRequest
-	(*TerminateExecutionResponse)(nil),      // 31: pawl.api.v1.TerminateExecutionResponse
-	(*CompensateExecutionRequest)(nil),      // 32: pawl.api.v1.CompensateExecutionRequest
-	(*CompensateExecutionResponse)(nil),     // 33: pawl.api.v1.CompensateExecutionResponse
-	(*ResolveCompensationsRequest)(nil),     // 34: pawl.api.v1.ResolveCompensationsRequest
-	(*ResolveCompensationsResponse)(nil),    // 35: pawl.api.v1.ResolveCompensationsResponse
-	(*CancelExecutionRequest)(nil),          // 36: pawl.api.v1.CancelExecutionRequest
-	(*CancelExecutionResponse)(nil),         // 37: pawl.api.v1.CancelExecutionResponse
-	(*RestartExecutionRequest)(nil),         // 38: pawl.api.v1.RestartExecutionRequest
-	(*RestartExecutionResponse)(nil),        // 39: pawl.api.v1.RestartExecutionResponse
-	(*RetryExecutionRequest)(nil),           // 40: pawl.api.v1.RetryExecutionRequest
-	(*RetryExecutionResponse)(nil),          // 41: pawl.api.v1.RetryExecutionResponse
-	(*ResolveCallRequest)(nil),              // 42: pawl.api.v1.ResolveCallRequest
-	(*ResolveCallResponse)(nil),             // 43: pawl.api.v1.ResolveCallResponse
-	(*RerunExecutionRequest)(nil),           // 44: pawl.api.v1.RerunExecutionRequest
-	(*RerunExecutionResponse)(nil),          // 45: pawl.api.v1.RerunExecutionResponse
-	(*SkipExecutionRequest)(nil),            // 46: pawl.api.v1.SkipExecutionRequest
-	(*SkipExecutionResponse)(nil),           // 47: pawl.api.v1.SkipExecutionResponse
-	(*JumpExecutionRequest)(nil),            // 48: pawl.api.v1.JumpExecutionRequest
-	(*JumpExecutionResponse)(nil),           // 49: pawl.api.v1.JumpExecutionResponse
-	(*UpgradeExecutionRequest)(nil),         // 50: pawl.api.v1.UpgradeExecutionRequest
-	(*UpgradeExecutionResponse)(nil),        // 51: pawl.api.v1.UpgradeExecutionResponse
-	(*SetExecutionVariablesRequest)(nil),    // 52: pawl.api.v1.SetExecutionVariablesRequest
-	(*SetExecutionVariablesResponse)(nil),   // 53: pawl.api.v1.SetExecutionVariablesResponse
-	(*ResetExecutionCallbacksRequest)(nil),  // 54: pawl.api.v1.ResetExecutionCallbacksRequest
-	(*ResetExecutionCallbacksResponse)(nil), // 55: pawl.api.v1.ResetExecutionCallbacksResponse
-	(*DecideExecutionRequest)(nil),          // 56: pawl.api.v1.DecideExecutionRequest
-	(*DecideExecutionResponse)(nil),         // 57: pawl.api.v1.DecideExecutionResponse
-	(*DeleteExecutionRequest)(nil),          // 58: pawl.api.v1.DeleteExecutionRequest
-	(*DeleteExecutionResponse)(nil),         // 59: pawl.api.v1.DeleteExecutionResponse
-	(*DeleteExecutionTreeRequest)(nil),      // 60: pawl.api.v1.DeleteExecutionTreeRequest
-	(*DeleteExecutionTreeResponse)(nil),     // 61: pawl.api.v1.DeleteExecutionTreeResponse
-	(*BulkExecutionsRequest)(nil),           // 62: pawl.api.v1.BulkExecutionsRequest
-	(*BulkExecutionsResponse)(nil),          // 63: pawl.api.v1.BulkExecutionsResponse
-	(*BulkResult)(nil),                      // 64: pawl.api.v1.BulkResult
-	(*ExplainExecutionRequest)(nil),         // 65: pawl.api.v1.ExplainExecutionRequest
-	(*ExplainExecutionResponse)(nil),        // 66: pawl.api.v1.ExplainExecutionResponse
-	(*WaitReason)(nil),                      // 67: pawl.api.v1.WaitReason
-	(*Remedy)(nil),                          // 68: pawl.api.v1.Remedy
-	(*InspectExecutionRequest)(nil),         // 69: pawl.api.v1.InspectExecutionRequest
-	(*InspectExecutionResponse)(nil),        // 70: pawl.api.v1.InspectExecutionResponse
-	(*Batch)(nil),                           // 71: pawl.api.v1.Batch
-	(*BatchItem)(nil),                       // 72: pawl.api.v1.BatchItem
-	(*Fold)(nil),                            // 73: pawl.api.v1.Fold
-	(*Intervention)(nil),                    // 74: pawl.api.v1.Intervention
-	(*SessionRequest)(nil),                  // 75: pawl.api.v1.SessionRequest
-	(*SessionStart)(nil),                    // 76: pawl.api.v1.SessionStart
-	(*SessionWait)(nil),                     // 77: pawl.api.v1.SessionWait
-	(*SessionResponse)(nil),                 // 78: pawl.api.v1.SessionResponse
-	(*SessionStarted)(nil),                  // 79: pawl.api.v1.SessionStarted
-	(*SessionEnded)(nil),                    // 80: pawl.api.v1.SessionEnded
-	(*ExportExecutionsRequest)(nil),         // 81: pawl.api.v1.ExportExecutionsRequest
-	(*ExportExecutionsResponse)(nil),        // 82: pawl.api.v1.ExportExecutionsResponse
-	nil,                                     // 83: pawl.api.v1.Execution.ContextEntry
-	nil,                                     // 84: pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
-	nil,                                     // 85: pawl.api.v1.StartExecutionRequest.ContextEntry
-	nil,                                     // 86: pawl.api.v1.ListExecutionsResponse.StatusesEntry
-	nil,                                     // 87: pawl.api.v1.BulkExecutionsRequest.ConfirmEntry
-	nil,                                     // 88: pawl.api.v1.Fold.CountsEntry
-	(*timestamppb.Timestamp)(nil),           // 89: google.protobuf.Timestamp
-	(*UncertainCall)(nil),                   // 90: pawl.api.v1.UncertainCall
-	(*Problem)(nil),                         // 91: pawl.api.v1.Problem
-	(*Read)(nil),                            // 92: pawl.api.v1.Read
-	(*Task)(nil),                            // 93: pawl.api.v1.Task
-	(*GoElsewhere)(nil),                     // 94: pawl.api.v1.GoElsewhere
-	(Task_Status)(0),                        // 95: pawl.api.v1.Task.Status
-	(*RepairPlan)(nil),                      // 96: pawl.api.v1.RepairPlan
-	(*ErrorDetail)(nil),                     // 97: pawl.api.v1.ErrorDetail
-	(*BranchLevel)(nil),                     // 98: pawl.api.v1.BranchLevel
-	(*StreamExecutionRequest)(nil),          // 99: pawl.api.v1.StreamExecutionRequest
-	(*StreamExecutionResponse)(nil),         // 100: pawl.api.v1.StreamExecutionResponse
+	(*StallCount)(nil),                      // 15: pawl.api.v1.StallCount
+	(*WaitExecutionRequest)(nil),            // 16: pawl.api.v1.WaitExecutionRequest
+	(*WaitExecutionResponse)(nil),           // 17: pawl.api.v1.WaitExecutionResponse
+	(*StartAndWaitRequest)(nil),             // 18: pawl.api.v1.StartAndWaitRequest
+	(*StartAndWaitResponse)(nil),            // 19: pawl.api.v1.StartAndWaitResponse
+	(*WatchExecutionRequest)(nil),           // 20: pawl.api.v1.WatchExecutionRequest
+	(*WatchExecutionResponse)(nil),          // 21: pawl.api.v1.WatchExecutionResponse
+	(*ExecutionChange)(nil),                 // 22: pawl.api.v1.ExecutionChange
+	(*SignalExecutionRequest)(nil),          // 23: pawl.api.v1.SignalExecutionRequest
+	(*SignalExecutionResponse)(nil),         // 24: pawl.api.v1.SignalExecutionResponse
+	(*PushMessageRequest)(nil),              // 25: pawl.api.v1.PushMessageRequest
+	(*PushMessageResponse)(nil),             // 26: pawl.api.v1.PushMessageResponse
+	(*PauseExecutionRequest)(nil),           // 27: pawl.api.v1.PauseExecutionRequest
+	(*PauseExecutionResponse)(nil),          // 28: pawl.api.v1.PauseExecutionResponse
+	(*ResumeExecutionRequest)(nil),          // 29: pawl.api.v1.ResumeExecutionRequest
+	(*ResumeExecutionResponse)(nil),         // 30: pawl.api.v1.ResumeExecutionResponse
+	(*TerminateExecutionRequest)(nil),       // 31: pawl.api.v1.TerminateExecutionRequest
+	(*TerminateExecutionResponse)(nil),      // 32: pawl.api.v1.TerminateExecutionResponse
+	(*CompensateExecutionRequest)(nil),      // 33: pawl.api.v1.CompensateExecutionRequest
+	(*CompensateExecutionResponse)(nil),     // 34: pawl.api.v1.CompensateExecutionResponse
+	(*ResolveCompensationsRequest)(nil),     // 35: pawl.api.v1.ResolveCompensationsRequest
+	(*ResolveCompensationsResponse)(nil),    // 36: pawl.api.v1.ResolveCompensationsResponse
+	(*CancelExecutionRequest)(nil),          // 37: pawl.api.v1.CancelExecutionRequest
+	(*CancelExecutionResponse)(nil),         // 38: pawl.api.v1.CancelExecutionResponse
+	(*RestartExecutionRequest)(nil),         // 39: pawl.api.v1.RestartExecutionRequest
+	(*RestartExecutionResponse)(nil),        // 40: pawl.api.v1.RestartExecutionResponse
+	(*RetryExecutionRequest)(nil),           // 41: pawl.api.v1.RetryExecutionRequest
+	(*RetryExecutionResponse)(nil),          // 42: pawl.api.v1.RetryExecutionResponse
+	(*ResolveCallRequest)(nil),              // 43: pawl.api.v1.ResolveCallRequest
+	(*ResolveCallResponse)(nil),             // 44: pawl.api.v1.ResolveCallResponse
+	(*RerunExecutionRequest)(nil),           // 45: pawl.api.v1.RerunExecutionRequest
+	(*RerunExecutionResponse)(nil),          // 46: pawl.api.v1.RerunExecutionResponse
+	(*SkipExecutionRequest)(nil),            // 47: pawl.api.v1.SkipExecutionRequest
+	(*SkipExecutionResponse)(nil),           // 48: pawl.api.v1.SkipExecutionResponse
+	(*JumpExecutionRequest)(nil),            // 49: pawl.api.v1.JumpExecutionRequest
+	(*JumpExecutionResponse)(nil),           // 50: pawl.api.v1.JumpExecutionResponse
+	(*UpgradeExecutionRequest)(nil),         // 51: pawl.api.v1.UpgradeExecutionRequest
+	(*UpgradeExecutionResponse)(nil),        // 52: pawl.api.v1.UpgradeExecutionResponse
+	(*SetExecutionVariablesRequest)(nil),    // 53: pawl.api.v1.SetExecutionVariablesRequest
+	(*SetExecutionVariablesResponse)(nil),   // 54: pawl.api.v1.SetExecutionVariablesResponse
+	(*ResetExecutionCallbacksRequest)(nil),  // 55: pawl.api.v1.ResetExecutionCallbacksRequest
+	(*ResetExecutionCallbacksResponse)(nil), // 56: pawl.api.v1.ResetExecutionCallbacksResponse
+	(*DecideExecutionRequest)(nil),          // 57: pawl.api.v1.DecideExecutionRequest
+	(*DecideExecutionResponse)(nil),         // 58: pawl.api.v1.DecideExecutionResponse
+	(*DeleteExecutionRequest)(nil),          // 59: pawl.api.v1.DeleteExecutionRequest
+	(*DeleteExecutionResponse)(nil),         // 60: pawl.api.v1.DeleteExecutionResponse
+	(*DeleteExecutionTreeRequest)(nil),      // 61: pawl.api.v1.DeleteExecutionTreeRequest
+	(*DeleteExecutionTreeResponse)(nil),     // 62: pawl.api.v1.DeleteExecutionTreeResponse
+	(*BulkExecutionsRequest)(nil),           // 63: pawl.api.v1.BulkExecutionsRequest
+	(*BulkExecutionsResponse)(nil),          // 64: pawl.api.v1.BulkExecutionsResponse
+	(*BulkResult)(nil),                      // 65: pawl.api.v1.BulkResult
+	(*ExplainExecutionRequest)(nil),         // 66: pawl.api.v1.ExplainExecutionRequest
+	(*ExplainExecutionResponse)(nil),        // 67: pawl.api.v1.ExplainExecutionResponse
+	(*WaitReason)(nil),                      // 68: pawl.api.v1.WaitReason
+	(*Remedy)(nil),                          // 69: pawl.api.v1.Remedy
+	(*InspectExecutionRequest)(nil),         // 70: pawl.api.v1.InspectExecutionRequest
+	(*InspectExecutionResponse)(nil),        // 71: pawl.api.v1.InspectExecutionResponse
+	(*Batch)(nil),                           // 72: pawl.api.v1.Batch
+	(*BatchItem)(nil),                       // 73: pawl.api.v1.BatchItem
+	(*Fold)(nil),                            // 74: pawl.api.v1.Fold
+	(*Intervention)(nil),                    // 75: pawl.api.v1.Intervention
+	(*SessionRequest)(nil),                  // 76: pawl.api.v1.SessionRequest
+	(*SessionStart)(nil),                    // 77: pawl.api.v1.SessionStart
+	(*SessionWait)(nil),                     // 78: pawl.api.v1.SessionWait
+	(*SessionResponse)(nil),                 // 79: pawl.api.v1.SessionResponse
+	(*SessionStarted)(nil),                  // 80: pawl.api.v1.SessionStarted
+	(*SessionEnded)(nil),                    // 81: pawl.api.v1.SessionEnded
+	(*ExportExecutionsRequest)(nil),         // 82: pawl.api.v1.ExportExecutionsRequest
+	(*ExportExecutionsResponse)(nil),        // 83: pawl.api.v1.ExportExecutionsResponse
+	nil,                                     // 84: pawl.api.v1.Execution.ContextEntry
+	nil,                                     // 85: pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
+	nil,                                     // 86: pawl.api.v1.StartExecutionRequest.ContextEntry
+	nil,                                     // 87: pawl.api.v1.ListExecutionsResponse.StatusesEntry
+	nil,                                     // 88: pawl.api.v1.BulkExecutionsRequest.ConfirmEntry
+	nil,                                     // 89: pawl.api.v1.Fold.CountsEntry
+	(*timestamppb.Timestamp)(nil),           // 90: google.protobuf.Timestamp
+	(*UncertainCall)(nil),                   // 91: pawl.api.v1.UncertainCall
+	(*Problem)(nil),                         // 92: pawl.api.v1.Problem
+	(*Read)(nil),                            // 93: pawl.api.v1.Read
+	(*Task)(nil),                            // 94: pawl.api.v1.Task
+	(*GoElsewhere)(nil),                     // 95: pawl.api.v1.GoElsewhere
+	(Task_Status)(0),                        // 96: pawl.api.v1.Task.Status
+	(*RepairPlan)(nil),                      // 97: pawl.api.v1.RepairPlan
+	(*ErrorDetail)(nil),                     // 98: pawl.api.v1.ErrorDetail
+	(*BranchLevel)(nil),                     // 99: pawl.api.v1.BranchLevel
+	(*StreamExecutionRequest)(nil),          // 100: pawl.api.v1.StreamExecutionRequest
+	(*StreamExecutionResponse)(nil),         // 101: pawl.api.v1.StreamExecutionResponse
 }
 var file_pawl_api_v1_execution_proto_depIdxs = []int32{
 	0,   // 0: pawl.api.v1.Execution.status:type_name -> pawl.api.v1.Execution.Status
-	89,  // 1: pawl.api.v1.Execution.created:type_name -> google.protobuf.Timestamp
-	89,  // 2: pawl.api.v1.Execution.updated:type_name -> google.protobuf.Timestamp
-	89,  // 3: pawl.api.v1.Execution.ended:type_name -> google.protobuf.Timestamp
-	83,  // 4: pawl.api.v1.Execution.context:type_name -> pawl.api.v1.Execution.ContextEntry
-	89,  // 5: pawl.api.v1.Execution.delayed_until:type_name -> google.protobuf.Timestamp
-	90,  // 6: pawl.api.v1.Execution.uncertain_calls:type_name -> pawl.api.v1.UncertainCall
-	89,  // 7: pawl.api.v1.UnreadMessage.received:type_name -> google.protobuf.Timestamp
+	90,  // 1: pawl.api.v1.Execution.created:type_name -> google.protobuf.Timestamp
+	90,  // 2: pawl.api.v1.Execution.updated:type_name -> google.protobuf.Timestamp
+	90,  // 3: pawl.api.v1.Execution.ended:type_name -> google.protobuf.Timestamp
+	84,  // 4: pawl.api.v1.Execution.context:type_name -> pawl.api.v1.Execution.ContextEntry
+	90,  // 5: pawl.api.v1.Execution.delayed_until:type_name -> google.protobuf.Timestamp
+	91,  // 6: pawl.api.v1.Execution.uncertain_calls:type_name -> pawl.api.v1.UncertainCall
+	90,  // 7: pawl.api.v1.UnreadMessage.received:type_name -> google.protobuf.Timestamp
 	1,   // 8: pawl.api.v1.StartExecutionRequest.strategy:type_name -> pawl.api.v1.StartExecutionRequest.Strategy
-	84,  // 9: pawl.api.v1.StartExecutionRequest.task_to_domain:type_name -> pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
-	85,  // 10: pawl.api.v1.StartExecutionRequest.context:type_name -> pawl.api.v1.StartExecutionRequest.ContextEntry
-	91,  // 11: pawl.api.v1.StartExecutionResponse.warnings:type_name -> pawl.api.v1.Problem
-	92,  // 12: pawl.api.v1.GetExecutionRequest.read:type_name -> pawl.api.v1.Read
+	85,  // 9: pawl.api.v1.StartExecutionRequest.task_to_domain:type_name -> pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
+	86,  // 10: pawl.api.v1.StartExecutionRequest.context:type_name -> pawl.api.v1.StartExecutionRequest.ContextEntry
+	92,  // 11: pawl.api.v1.StartExecutionResponse.warnings:type_name -> pawl.api.v1.Problem
+	93,  // 12: pawl.api.v1.GetExecutionRequest.read:type_name -> pawl.api.v1.Read
 	4,   // 13: pawl.api.v1.GetExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	93,  // 14: pawl.api.v1.GetExecutionResponse.tasks:type_name -> pawl.api.v1.Task
+	94,  // 14: pawl.api.v1.GetExecutionResponse.tasks:type_name -> pawl.api.v1.Task
 	5,   // 15: pawl.api.v1.GetExecutionResponse.unread_messages:type_name -> pawl.api.v1.UnreadMessage
 	10,  // 16: pawl.api.v1.GetExecutionResponse.compensations:type_name -> pawl.api.v1.RemainingCompensation
-	92,  // 17: pawl.api.v1.FindExecutionRequest.read:type_name -> pawl.api.v1.Read
+	93,  // 17: pawl.api.v1.FindExecutionRequest.read:type_name -> pawl.api.v1.Read
 	0,   // 18: pawl.api.v1.ListExecutionsRequest.status:type_name -> pawl.api.v1.Execution.Status
-	92,  // 19: pawl.api.v1.ListExecutionsRequest.read:type_name -> pawl.api.v1.Read
+	93,  // 19: pawl.api.v1.ListExecutionsRequest.read:type_name -> pawl.api.v1.Read
 	4,   // 20: pawl.api.v1.ListExecutionsResponse.executions:type_name -> pawl.api.v1.Execution
-	86,  // 21: pawl.api.v1.ListExecutionsResponse.statuses:type_name -> pawl.api.v1.ListExecutionsResponse.StatusesEntry
-	4,   // 22: pawl.api.v1.WaitExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	93,  // 23: pawl.api.v1.WaitExecutionResponse.reached:type_name -> pawl.api.v1.Task
-	6,   // 24: pawl.api.v1.StartAndWaitRequest.start:type_name -> pawl.api.v1.StartExecutionRequest
-	4,   // 25: pawl.api.v1.StartAndWaitResponse.execution:type_name -> pawl.api.v1.Execution
-	93,  // 26: pawl.api.v1.StartAndWaitResponse.reached:type_name -> pawl.api.v1.Task
-	91,  // 27: pawl.api.v1.StartAndWaitResponse.warnings:type_name -> pawl.api.v1.Problem
-	4,   // 28: pawl.api.v1.WatchExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	93,  // 29: pawl.api.v1.WatchExecutionResponse.tasks:type_name -> pawl.api.v1.Task
-	21,  // 30: pawl.api.v1.WatchExecutionResponse.changes:type_name -> pawl.api.v1.ExecutionChange
-	94,  // 31: pawl.api.v1.WatchExecutionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
-	89,  // 32: pawl.api.v1.ExecutionChange.time:type_name -> google.protobuf.Timestamp
-	0,   // 33: pawl.api.v1.ExecutionChange.status:type_name -> pawl.api.v1.Execution.Status
-	95,  // 34: pawl.api.v1.ExecutionChange.task_status:type_name -> pawl.api.v1.Task.Status
-	95,  // 35: pawl.api.v1.SignalExecutionRequest.status:type_name -> pawl.api.v1.Task.Status
-	96,  // 36: pawl.api.v1.RestartExecutionResponse.plan:type_name -> pawl.api.v1.RepairPlan
-	96,  // 37: pawl.api.v1.RetryExecutionResponse.plan:type_name -> pawl.api.v1.RepairPlan
-	67,  // 38: pawl.api.v1.RetryExecutionResponse.skipped:type_name -> pawl.api.v1.WaitReason
-	2,   // 39: pawl.api.v1.ResolveCallRequest.action:type_name -> pawl.api.v1.ResolveCallRequest.Action
-	96,  // 40: pawl.api.v1.RerunExecutionResponse.plan:type_name -> pawl.api.v1.RepairPlan
-	96,  // 41: pawl.api.v1.UpgradeExecutionResponse.plan:type_name -> pawl.api.v1.RepairPlan
-	3,   // 42: pawl.api.v1.BulkExecutionsRequest.verb:type_name -> pawl.api.v1.BulkExecutionsRequest.Verb
-	87,  // 43: pawl.api.v1.BulkExecutionsRequest.confirm:type_name -> pawl.api.v1.BulkExecutionsRequest.ConfirmEntry
-	64,  // 44: pawl.api.v1.BulkExecutionsResponse.results:type_name -> pawl.api.v1.BulkResult
-	97,  // 45: pawl.api.v1.BulkResult.error:type_name -> pawl.api.v1.ErrorDetail
-	96,  // 46: pawl.api.v1.BulkResult.plan:type_name -> pawl.api.v1.RepairPlan
-	92,  // 47: pawl.api.v1.ExplainExecutionRequest.read:type_name -> pawl.api.v1.Read
-	0,   // 48: pawl.api.v1.ExplainExecutionResponse.status:type_name -> pawl.api.v1.Execution.Status
-	67,  // 49: pawl.api.v1.ExplainExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
-	89,  // 50: pawl.api.v1.WaitReason.until:type_name -> google.protobuf.Timestamp
-	68,  // 51: pawl.api.v1.WaitReason.remedy:type_name -> pawl.api.v1.Remedy
-	2,   // 52: pawl.api.v1.Remedy.actions:type_name -> pawl.api.v1.ResolveCallRequest.Action
-	92,  // 53: pawl.api.v1.InspectExecutionRequest.read:type_name -> pawl.api.v1.Read
-	4,   // 54: pawl.api.v1.InspectExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	89,  // 55: pawl.api.v1.InspectExecutionResponse.now:type_name -> google.protobuf.Timestamp
-	93,  // 56: pawl.api.v1.InspectExecutionResponse.tasks:type_name -> pawl.api.v1.Task
-	73,  // 57: pawl.api.v1.InspectExecutionResponse.folds:type_name -> pawl.api.v1.Fold
-	67,  // 58: pawl.api.v1.InspectExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
-	74,  // 59: pawl.api.v1.InspectExecutionResponse.interventions:type_name -> pawl.api.v1.Intervention
-	5,   // 60: pawl.api.v1.InspectExecutionResponse.unread_messages:type_name -> pawl.api.v1.UnreadMessage
-	71,  // 61: pawl.api.v1.InspectExecutionResponse.batches:type_name -> pawl.api.v1.Batch
-	98,  // 62: pawl.api.v1.Batch.branch:type_name -> pawl.api.v1.BranchLevel
-	72,  // 63: pawl.api.v1.Batch.items:type_name -> pawl.api.v1.BatchItem
-	95,  // 64: pawl.api.v1.BatchItem.status:type_name -> pawl.api.v1.Task.Status
-	88,  // 65: pawl.api.v1.Fold.counts:type_name -> pawl.api.v1.Fold.CountsEntry
-	89,  // 66: pawl.api.v1.Intervention.time:type_name -> google.protobuf.Timestamp
-	76,  // 67: pawl.api.v1.SessionRequest.starts:type_name -> pawl.api.v1.SessionStart
-	77,  // 68: pawl.api.v1.SessionRequest.waits:type_name -> pawl.api.v1.SessionWait
-	6,   // 69: pawl.api.v1.SessionStart.start:type_name -> pawl.api.v1.StartExecutionRequest
-	79,  // 70: pawl.api.v1.SessionResponse.started:type_name -> pawl.api.v1.SessionStarted
-	80,  // 71: pawl.api.v1.SessionResponse.ended:type_name -> pawl.api.v1.SessionEnded
-	94,  // 72: pawl.api.v1.SessionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
-	97,  // 73: pawl.api.v1.SessionStarted.error:type_name -> pawl.api.v1.ErrorDetail
-	0,   // 74: pawl.api.v1.SessionEnded.status:type_name -> pawl.api.v1.Execution.Status
-	97,  // 75: pawl.api.v1.SessionEnded.error:type_name -> pawl.api.v1.ErrorDetail
-	89,  // 76: pawl.api.v1.ExportExecutionsResponse.left:type_name -> google.protobuf.Timestamp
-	6,   // 77: pawl.api.v1.ExecutionService.Start:input_type -> pawl.api.v1.StartExecutionRequest
-	8,   // 78: pawl.api.v1.ExecutionService.Get:input_type -> pawl.api.v1.GetExecutionRequest
-	11,  // 79: pawl.api.v1.ExecutionService.Find:input_type -> pawl.api.v1.FindExecutionRequest
-	13,  // 80: pawl.api.v1.ExecutionService.List:input_type -> pawl.api.v1.ListExecutionsRequest
-	17,  // 81: pawl.api.v1.ExecutionService.StartAndWait:input_type -> pawl.api.v1.StartAndWaitRequest
-	15,  // 82: pawl.api.v1.ExecutionService.Wait:input_type -> pawl.api.v1.WaitExecutionRequest
-	81,  // 83: pawl.api.v1.ExecutionService.Export:input_type -> pawl.api.v1.ExportExecutionsRequest
-	19,  // 84: pawl.api.v1.ExecutionService.Watch:input_type -> pawl.api.v1.WatchExecutionRequest
-	99,  // 85: pawl.api.v1.ExecutionService.Stream:input_type -> pawl.api.v1.StreamExecutionRequest
-	22,  // 86: pawl.api.v1.ExecutionService.Signal:input_type -> pawl.api.v1.SignalExecutionRequest
-	24,  // 87: pawl.api.v1.ExecutionService.PushMessage:input_type -> pawl.api.v1.PushMessageRequest
-	26,  // 88: pawl.api.v1.ExecutionService.Pause:input_type -> pawl.api.v1.PauseExecutionRequest
-	28,  // 89: pawl.api.v1.ExecutionService.Resume:input_type -> pawl.api.v1.ResumeExecutionRequest
-	30,  // 90: pawl.api.v1.ExecutionService.Terminate:input_type -> pawl.api.v1.TerminateExecutionRequest
-	36,  // 91: pawl.api.v1.ExecutionService.Cancel:input_type -> pawl.api.v1.CancelExecutionRequest
-	32,  // 92: pawl.api.v1.ExecutionService.Compensate:input_type -> pawl.api.v1.CompensateExecutionRequest
-	34,  // 93: pawl.api.v1.ExecutionService.ResolveCompensations:input_type -> pawl.api.v1.ResolveCompensationsRequest
-	38,  // 94: pawl.api.v1.ExecutionService.Restart:input_type -> pawl.api.v1.RestartExecutionRequest
-	40,  // 95: pawl.api.v1.ExecutionService.Retry:input_type -> pawl.api.v1.RetryExecutionRequest
-	42,  // 96: pawl.api.v1.ExecutionService.Resolve:input_type -> pawl.api.v1.ResolveCallRequest
-	44,  // 97: pawl.api.v1.ExecutionService.Rerun:input_type -> pawl.api.v1.RerunExecutionRequest
-	46,  // 98: pawl.api.v1.ExecutionService.Skip:input_type -> pawl.api.v1.SkipExecutionRequest
-	48,  // 99: pawl.api.v1.ExecutionService.Jump:input_type -> pawl.api.v1.JumpExecutionRequest
-	50,  // 100: pawl.api.v1.ExecutionService.Upgrade:input_type -> pawl.api.v1.UpgradeExecutionRequest
-	52,  // 101: pawl.api.v1.ExecutionService.SetVariables:input_type -> pawl.api.v1.SetExecutionVariablesRequest
-	54,  // 102: pawl.api.v1.ExecutionService.ResetCallbacks:input_type -> pawl.api.v1.ResetExecutionCallbacksRequest
-	56,  // 103: pawl.api.v1.ExecutionService.Decide:input_type -> pawl.api.v1.DecideExecutionRequest
-	58,  // 104: pawl.api.v1.ExecutionService.Delete:input_type -> pawl.api.v1.DeleteExecutionRequest
-	60,  // 105: pawl.api.v1.ExecutionService.DeleteTree:input_type -> pawl.api.v1.DeleteExecutionTreeRequest
-	62,  // 106: pawl.api.v1.ExecutionService.Bulk:input_type -> pawl.api.v1.BulkExecutionsRequest
-	65,  // 107: pawl.api.v1.ExecutionService.Explain:input_type -> pawl.api.v1.ExplainExecutionRequest
-	69,  // 108: pawl.api.v1.ExecutionService.Inspect:input_type -> pawl.api.v1.InspectExecutionRequest
-	75,  // 109: pawl.api.v1.ExecutionService.Session:input_type -> pawl.api.v1.SessionRequest
-	7,   // 110: pawl.api.v1.ExecutionService.Start:output_type -> pawl.api.v1.StartExecutionResponse
-	9,   // 111: pawl.api.v1.ExecutionService.Get:output_type -> pawl.api.v1.GetExecutionResponse
-	12,  // 112: pawl.api.v1.ExecutionService.Find:output_type -> pawl.api.v1.FindExecutionResponse
-	14,  // 113: pawl.api.v1.ExecutionService.List:output_type -> pawl.api.v1.ListExecutionsResponse
-	18,  // 114: pawl.api.v1.ExecutionService.StartAndWait:output_type -> pawl.api.v1.StartAndWaitResponse
-	16,  // 115: pawl.api.v1.ExecutionService.Wait:output_type -> pawl.api.v1.WaitExecutionResponse
-	82,  // 116: pawl.api.v1.ExecutionService.Export:output_type -> pawl.api.v1.ExportExecutionsResponse
-	20,  // 117: pawl.api.v1.ExecutionService.Watch:output_type -> pawl.api.v1.WatchExecutionResponse
-	100, // 118: pawl.api.v1.ExecutionService.Stream:output_type -> pawl.api.v1.StreamExecutionResponse
-	23,  // 119: pawl.api.v1.ExecutionService.Signal:output_type -> pawl.api.v1.SignalExecutionResponse
-	25,  // 120: pawl.api.v1.ExecutionService.PushMessage:output_type -> pawl.api.v1.PushMessageResponse
-	27,  // 121: pawl.api.v1.ExecutionService.Pause:output_type -> pawl.api.v1.PauseExecutionResponse
-	29,  // 122: pawl.api.v1.ExecutionService.Resume:output_type -> pawl.api.v1.ResumeExecutionResponse
-	31,  // 123: pawl.api.v1.ExecutionService.Terminate:output_type -> pawl.api.v1.TerminateExecutionResponse
-	37,  // 124: pawl.api.v1.ExecutionService.Cancel:output_type -> pawl.api.v1.CancelExecutionResponse
-	33,  // 125: pawl.api.v1.ExecutionService.Compensate:output_type -> pawl.api.v1.CompensateExecutionResponse
-	35,  // 126: pawl.api.v1.ExecutionService.ResolveCompensations:output_type -> pawl.api.v1.ResolveCompensationsResponse
-	39,  // 127: pawl.api.v1.ExecutionService.Restart:output_type -> pawl.api.v1.RestartExecutionResponse
-	41,  // 128: pawl.api.v1.ExecutionService.Retry:output_type -> pawl.api.v1.RetryExecutionResponse
-	43,  // 129: pawl.api.v1.ExecutionService.Resolve:output_type -> pawl.api.v1.ResolveCallResponse
-	45,  // 130: pawl.api.v1.ExecutionService.Rerun:output_type -> pawl.api.v1.RerunExecutionResponse
-	47,  // 131: pawl.api.v1.ExecutionService.Skip:output_type -> pawl.api.v1.SkipExecutionResponse
-	49,  // 132: pawl.api.v1.ExecutionService.Jump:output_type -> pawl.api.v1.JumpExecutionResponse
-	51,  // 133: pawl.api.v1.ExecutionService.Upgrade:output_type -> pawl.api.v1.UpgradeExecutionResponse
-	53,  // 134: pawl.api.v1.ExecutionService.SetVariables:output_type -> pawl.api.v1.SetExecutionVariablesResponse
-	55,  // 135: pawl.api.v1.ExecutionService.ResetCallbacks:output_type -> pawl.api.v1.ResetExecutionCallbacksResponse
-	57,  // 136: pawl.api.v1.ExecutionService.Decide:output_type -> pawl.api.v1.DecideExecutionResponse
-	59,  // 137: pawl.api.v1.ExecutionService.Delete:output_type -> pawl.api.v1.DeleteExecutionResponse
-	61,  // 138: pawl.api.v1.ExecutionService.DeleteTree:output_type -> pawl.api.v1.DeleteExecutionTreeResponse
-	63,  // 139: pawl.api.v1.ExecutionService.Bulk:output_type -> pawl.api.v1.BulkExecutionsResponse
-	66,  // 140: pawl.api.v1.ExecutionService.Explain:output_type -> pawl.api.v1.ExplainExecutionResponse
-	70,  // 141: pawl.api.v1.ExecutionService.Inspect:output_type -> pawl.api.v1.InspectExecutionResponse
-	78,  // 142: pawl.api.v1.ExecutionService.Session:output_type -> pawl.api.v1.SessionResponse
-	110, // [110:143] is the sub-list for method output_type
-	77,  // [77:110] is the sub-list for method input_type
-	77,  // [77:77] is the sub-list for extension type_name
-	77,  // [77:77] is the sub-list for extension extendee
-	0,   // [0:77] is the sub-list for field type_name
+	87,  // 21: pawl.api.v1.ListExecutionsResponse.statuses:type_name -> pawl.api.v1.ListExecutionsResponse.StatusesEntry
+	15,  // 22: pawl.api.v1.ListExecutionsResponse.stalls:type_name -> pawl.api.v1.StallCount
+	4,   // 23: pawl.api.v1.StallCount.oldest:type_name -> pawl.api.v1.Execution
+	4,   // 24: pawl.api.v1.WaitExecutionResponse.execution:type_name -> pawl.api.v1.Execution
+	94,  // 25: pawl.api.v1.WaitExecutionResponse.reached:type_name -> pawl.api.v1.Task
+	6,   // 26: pawl.api.v1.StartAndWaitRequest.start:type_name -> pawl.api.v1.StartExecutionRequest
+	4,   // 27: pawl.api.v1.StartAndWaitResponse.execution:type_name -> pawl.api.v1.Execution
+	94,  // 28: pawl.api.v1.StartAndWaitResponse.reached:type_name -> pawl.api.v1.Task
+	92,  // 29: pawl.api.v1.StartAndWaitResponse.warnings:type_name -> pawl.api.v1.Problem
+	4,   // 30: pawl.api.v1.WatchExecutionResponse.execution:type_name -> pawl.api.v1.Execution
+	94,  // 31: pawl.api.v1.WatchExecutionResponse.tasks:type_name -> pawl.api.v1.Task
+	22,  // 32: pawl.api.v1.WatchExecutionResponse.changes:type_name -> pawl.api.v1.ExecutionChange
+	95,  // 33: pawl.api.v1.WatchExecutionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
+	90,  // 34: pawl.api.v1.ExecutionChange.time:type_name -> google.protobuf.Timestamp
+	0,   // 35: pawl.api.v1.ExecutionChange.status:type_name -> pawl.api.v1.Execution.Status
+	96,  // 36: pawl.api.v1.ExecutionChange.task_status:type_name -> pawl.api.v1.Task.Status
+	96,  // 37: pawl.api.v1.SignalExecutionRequest.status:type_name -> pawl.api.v1.Task.Status
+	97,  // 38: pawl.api.v1.RestartExecutionResponse.plan:type_name -> pawl.api.v1.RepairPlan
+	97,  // 39: pawl.api.v1.RetryExecutionResponse.plan:type_name -> pawl.api.v1.RepairPlan
+	68,  // 40: pawl.api.v1.RetryExecutionResponse.skipped:type_name -> pawl.api.v1.WaitReason
+	2,   // 41: pawl.api.v1.ResolveCallRequest.action:type_name -> pawl.api.v1.ResolveCallRequest.Action
+	97,  // 42: pawl.api.v1.RerunExecutionResponse.plan:type_name -> pawl.api.v1.RepairPlan
+	97,  // 43: pawl.api.v1.UpgradeExecutionResponse.plan:type_name -> pawl.api.v1.RepairPlan
+	3,   // 44: pawl.api.v1.BulkExecutionsRequest.verb:type_name -> pawl.api.v1.BulkExecutionsRequest.Verb
+	88,  // 45: pawl.api.v1.BulkExecutionsRequest.confirm:type_name -> pawl.api.v1.BulkExecutionsRequest.ConfirmEntry
+	65,  // 46: pawl.api.v1.BulkExecutionsResponse.results:type_name -> pawl.api.v1.BulkResult
+	98,  // 47: pawl.api.v1.BulkResult.error:type_name -> pawl.api.v1.ErrorDetail
+	97,  // 48: pawl.api.v1.BulkResult.plan:type_name -> pawl.api.v1.RepairPlan
+	93,  // 49: pawl.api.v1.ExplainExecutionRequest.read:type_name -> pawl.api.v1.Read
+	0,   // 50: pawl.api.v1.ExplainExecutionResponse.status:type_name -> pawl.api.v1.Execution.Status
+	68,  // 51: pawl.api.v1.ExplainExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
+	90,  // 52: pawl.api.v1.WaitReason.until:type_name -> google.protobuf.Timestamp
+	69,  // 53: pawl.api.v1.WaitReason.remedy:type_name -> pawl.api.v1.Remedy
+	2,   // 54: pawl.api.v1.Remedy.actions:type_name -> pawl.api.v1.ResolveCallRequest.Action
+	93,  // 55: pawl.api.v1.InspectExecutionRequest.read:type_name -> pawl.api.v1.Read
+	4,   // 56: pawl.api.v1.InspectExecutionResponse.execution:type_name -> pawl.api.v1.Execution
+	90,  // 57: pawl.api.v1.InspectExecutionResponse.now:type_name -> google.protobuf.Timestamp
+	94,  // 58: pawl.api.v1.InspectExecutionResponse.tasks:type_name -> pawl.api.v1.Task
+	74,  // 59: pawl.api.v1.InspectExecutionResponse.folds:type_name -> pawl.api.v1.Fold
+	68,  // 60: pawl.api.v1.InspectExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
+	75,  // 61: pawl.api.v1.InspectExecutionResponse.interventions:type_name -> pawl.api.v1.Intervention
+	5,   // 62: pawl.api.v1.InspectExecutionResponse.unread_messages:type_name -> pawl.api.v1.UnreadMessage
+	72,  // 63: pawl.api.v1.InspectExecutionResponse.batches:type_name -> pawl.api.v1.Batch
+	99,  // 64: pawl.api.v1.Batch.branch:type_name -> pawl.api.v1.BranchLevel
+	73,  // 65: pawl.api.v1.Batch.items:type_name -> pawl.api.v1.BatchItem
+	96,  // 66: pawl.api.v1.BatchItem.status:type_name -> pawl.api.v1.Task.Status
+	89,  // 67: pawl.api.v1.Fold.counts:type_name -> pawl.api.v1.Fold.CountsEntry
+	90,  // 68: pawl.api.v1.Intervention.time:type_name -> google.protobuf.Timestamp
+	77,  // 69: pawl.api.v1.SessionRequest.starts:type_name -> pawl.api.v1.SessionStart
+	78,  // 70: pawl.api.v1.SessionRequest.waits:type_name -> pawl.api.v1.SessionWait
+	6,   // 71: pawl.api.v1.SessionStart.start:type_name -> pawl.api.v1.StartExecutionRequest
+	80,  // 72: pawl.api.v1.SessionResponse.started:type_name -> pawl.api.v1.SessionStarted
+	81,  // 73: pawl.api.v1.SessionResponse.ended:type_name -> pawl.api.v1.SessionEnded
+	95,  // 74: pawl.api.v1.SessionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
+	98,  // 75: pawl.api.v1.SessionStarted.error:type_name -> pawl.api.v1.ErrorDetail
+	0,   // 76: pawl.api.v1.SessionEnded.status:type_name -> pawl.api.v1.Execution.Status
+	98,  // 77: pawl.api.v1.SessionEnded.error:type_name -> pawl.api.v1.ErrorDetail
+	90,  // 78: pawl.api.v1.ExportExecutionsResponse.left:type_name -> google.protobuf.Timestamp
+	6,   // 79: pawl.api.v1.ExecutionService.Start:input_type -> pawl.api.v1.StartExecutionRequest
+	8,   // 80: pawl.api.v1.ExecutionService.Get:input_type -> pawl.api.v1.GetExecutionRequest
+	11,  // 81: pawl.api.v1.ExecutionService.Find:input_type -> pawl.api.v1.FindExecutionRequest
+	13,  // 82: pawl.api.v1.ExecutionService.List:input_type -> pawl.api.v1.ListExecutionsRequest
+	18,  // 83: pawl.api.v1.ExecutionService.StartAndWait:input_type -> pawl.api.v1.StartAndWaitRequest
+	16,  // 84: pawl.api.v1.ExecutionService.Wait:input_type -> pawl.api.v1.WaitExecutionRequest
+	82,  // 85: pawl.api.v1.ExecutionService.Export:input_type -> pawl.api.v1.ExportExecutionsRequest
+	20,  // 86: pawl.api.v1.ExecutionService.Watch:input_type -> pawl.api.v1.WatchExecutionRequest
+	100, // 87: pawl.api.v1.ExecutionService.Stream:input_type -> pawl.api.v1.StreamExecutionRequest
+	23,  // 88: pawl.api.v1.ExecutionService.Signal:input_type -> pawl.api.v1.SignalExecutionRequest
+	25,  // 89: pawl.api.v1.ExecutionService.PushMessage:input_type -> pawl.api.v1.PushMessageRequest
+	27,  // 90: pawl.api.v1.ExecutionService.Pause:input_type -> pawl.api.v1.PauseExecutionRequest
+	29,  // 91: pawl.api.v1.ExecutionService.Resume:input_type -> pawl.api.v1.ResumeExecutionRequest
+	31,  // 92: pawl.api.v1.ExecutionService.Terminate:input_type -> pawl.api.v1.TerminateExecutionRequest
+	37,  // 93: pawl.api.v1.ExecutionService.Cancel:input_type -> pawl.api.v1.CancelExecutionRequest
+	33,  // 94: pawl.api.v1.ExecutionService.Compensate:input_type -> pawl.api.v1.CompensateExecutionRequest
+	35,  // 95: pawl.api.v1.ExecutionService.ResolveCompensations:input_type -> pawl.api.v1.ResolveCompensationsRequest
+	39,  // 96: pawl.api.v1.ExecutionService.Restart:input_type -> pawl.api.v1.RestartExecutionRequest
+	41,  // 97: pawl.api.v1.ExecutionService.Retry:input_type -> pawl.api.v1.RetryExecutionRequest
+	43,  // 98: pawl.api.v1.ExecutionService.Resolve:input_type -> pawl.api.v1.ResolveCallRequest
+	45,  // 99: pawl.api.v1.ExecutionService.Rerun:input_type -> pawl.api.v1.RerunExecutionRequest
+	47,  // 100: pawl.api.v1.ExecutionService.Skip:input_type -> pawl.api.v1.SkipExecutionRequest
+	49,  // 101: pawl.api.v1.ExecutionService.Jump:input_type -> pawl.api.v1.JumpExecutionRequest
+	51,  // 102: pawl.api.v1.ExecutionService.Upgrade:input_type -> pawl.api.v1.UpgradeExecutionRequest
+	53,  // 103: pawl.api.v1.ExecutionService.SetVariables:input_type -> pawl.api.v1.SetExecutionVariablesRequest
+	55,  // 104: pawl.api.v1.ExecutionService.ResetCallbacks:input_type -> pawl.api.v1.ResetExecutionCallbacksRequest
+	57,  // 105: pawl.api.v1.ExecutionService.Decide:input_type -> pawl.api.v1.DecideExecutionRequest
+	59,  // 106: pawl.api.v1.ExecutionService.Delete:input_type -> pawl.api.v1.DeleteExecutionRequest
+	61,  // 107: pawl.api.v1.ExecutionService.DeleteTree:input_type -> pawl.api.v1.DeleteExecutionTreeRequest
+	63,  // 108: pawl.api.v1.ExecutionService.Bulk:input_type -> pawl.api.v1.BulkExecutionsRequest
+	66,  // 109: pawl.api.v1.ExecutionService.Explain:input_type -> pawl.api.v1.ExplainExecutionRequest
+	70,  // 110: pawl.api.v1.ExecutionService.Inspect:input_type -> pawl.api.v1.InspectExecutionRequest
+	76,  // 111: pawl.api.v1.ExecutionService.Session:input_type -> pawl.api.v1.SessionRequest
+	7,   // 112: pawl.api.v1.ExecutionService.Start:output_type -> pawl.api.v1.StartExecutionResponse
+	9,   // 113: pawl.api.v1.ExecutionService.Get:output_type -> pawl.api.v1.GetExecutionResponse
+	12,  // 114: pawl.api.v1.ExecutionService.Find:output_type -> pawl.api.v1.FindExecutionResponse
+	14,  // 115: pawl.api.v1.ExecutionService.List:output_type -> pawl.api.v1.ListExecutionsResponse
+	19,  // 116: pawl.api.v1.ExecutionService.StartAndWait:output_type -> pawl.api.v1.StartAndWaitResponse
+	17,  // 117: pawl.api.v1.ExecutionService.Wait:output_type -> pawl.api.v1.WaitExecutionResponse
+	83,  // 118: pawl.api.v1.ExecutionService.Export:output_type -> pawl.api.v1.ExportExecutionsResponse
+	21,  // 119: pawl.api.v1.ExecutionService.Watch:output_type -> pawl.api.v1.WatchExecutionResponse
+	101, // 120: pawl.api.v1.ExecutionService.Stream:output_type -> pawl.api.v1.StreamExecutionResponse
+	24,  // 121: pawl.api.v1.ExecutionService.Signal:output_type -> pawl.api.v1.SignalExecutionResponse
+	26,  // 122: pawl.api.v1.ExecutionService.PushMessage:output_type -> pawl.api.v1.PushMessageResponse
+	28,  // 123: pawl.api.v1.ExecutionService.Pause:output_type -> pawl.api.v1.PauseExecutionResponse
+	30,  // 124: pawl.api.v1.ExecutionService.Resume:output_type -> pawl.api.v1.ResumeExecutionResponse
+	32,  // 125: pawl.api.v1.ExecutionService.Terminate:output_type -> pawl.api.v1.TerminateExecutionResponse
+	38,  // 126: pawl.api.v1.ExecutionService.Cancel:output_type -> pawl.api.v1.CancelExecutionResponse
+	34,  // 127: pawl.api.v1.ExecutionService.Compensate:output_type -> pawl.api.v1.CompensateExecutionResponse
+	36,  // 128: pawl.api.v1.ExecutionService.ResolveCompensations:output_type -> pawl.api.v1.ResolveCompensationsResponse
+	40,  // 129: pawl.api.v1.ExecutionService.Restart:output_type -> pawl.api.v1.RestartExecutionResponse
+	42,  // 130: pawl.api.v1.ExecutionService.Retry:output_type -> pawl.api.v1.RetryExecutionResponse
+	44,  // 131: pawl.api.v1.ExecutionService.Resolve:output_type -> pawl.api.v1.ResolveCallResponse
+	46,  // 132: pawl.api.v1.ExecutionService.Rerun:output_type -> pawl.api.v1.RerunExecutionResponse
+	48,  // 133: pawl.api.v1.ExecutionService.Skip:output_type -> pawl.api.v1.SkipExecutionResponse
+	50,  // 134: pawl.api.v1.ExecutionService.Jump:output_type -> pawl.api.v1.JumpExecutionResponse
+	52,  // 135: pawl.api.v1.ExecutionService.Upgrade:output_type -> pawl.api.v1.UpgradeExecutionResponse
+	54,  // 136: pawl.api.v1.ExecutionService.SetVariables:output_type -> pawl.api.v1.SetExecutionVariablesResponse
+	56,  // 137: pawl.api.v1.ExecutionService.ResetCallbacks:output_type -> pawl.api.v1.ResetExecutionCallbacksResponse
+	58,  // 138: pawl.api.v1.ExecutionService.Decide:output_type -> pawl.api.v1.DecideExecutionResponse
+	60,  // 139: pawl.api.v1.ExecutionService.Delete:output_type -> pawl.api.v1.DeleteExecutionResponse
+	62,  // 140: pawl.api.v1.ExecutionService.DeleteTree:output_type -> pawl.api.v1.DeleteExecutionTreeResponse
+	64,  // 141: pawl.api.v1.ExecutionService.Bulk:output_type -> pawl.api.v1.BulkExecutionsResponse
+	67,  // 142: pawl.api.v1.ExecutionService.Explain:output_type -> pawl.api.v1.ExplainExecutionResponse
+	71,  // 143: pawl.api.v1.ExecutionService.Inspect:output_type -> pawl.api.v1.InspectExecutionResponse
+	79,  // 144: pawl.api.v1.ExecutionService.Session:output_type -> pawl.api.v1.SessionResponse
+	112, // [112:145] is the sub-list for method output_type
+	79,  // [79:112] is the sub-list for method input_type
+	79,  // [79:79] is the sub-list for extension type_name
+	79,  // [79:79] is the sub-list for extension extendee
+	0,   // [0:79] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_execution_proto_init() }
@@ -8126,7 +8210,7 @@ func file_pawl_api_v1_execution_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pawl_api_v1_execution_proto_rawDesc), len(file_pawl_api_v1_execution_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   85,
+			NumMessages:   86,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

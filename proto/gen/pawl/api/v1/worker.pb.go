@@ -333,9 +333,12 @@ type Worker struct {
 	BlockedQueues []string `protobuf:"bytes,10,rep,name=blocked_queues,json=blockedQueues,proto3" json:"blocked_queues,omitempty"`
 	// The number of tasks that the worker still holds although their leases ended at least 5 seconds
 	// ago, such as steps that have timed out and not returned. Each may occupy a slot.
-	Overdue       int32 `protobuf:"varint,11,opt,name=overdue,proto3" json:"overdue,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Overdue int32 `protobuf:"varint,11,opt,name=overdue,proto3" json:"overdue,omitempty"`
+	// The step or task type that occupies the most slots of the worker, and their number.
+	BusiestStep      string `protobuf:"bytes,12,opt,name=busiest_step,json=busiestStep,proto3" json:"busiest_step,omitempty"`
+	BusiestStepSlots int32  `protobuf:"varint,13,opt,name=busiest_step_slots,json=busiestStepSlots,proto3" json:"busiest_step_slots,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Worker) Reset() {
@@ -441,6 +444,20 @@ func (x *Worker) GetBlockedQueues() []string {
 func (x *Worker) GetOverdue() int32 {
 	if x != nil {
 		return x.Overdue
+	}
+	return 0
+}
+
+func (x *Worker) GetBusiestStep() string {
+	if x != nil {
+		return x.BusiestStep
+	}
+	return ""
+}
+
+func (x *Worker) GetBusiestStepSlots() int32 {
+	if x != nil {
+		return x.BusiestStepSlots
 	}
 	return 0
 }
@@ -1499,7 +1516,7 @@ const file_pawl_api_v1_worker_proto_rawDesc = "" +
 	"\x12unrestricted_tasks\x18\x04 \x01(\bR\x11unrestrictedTasks\x12\x1f\n" +
 	"\vin_workflow\x18\x05 \x01(\bR\n" +
 	"inWorkflow\x12(\n" +
-	"\x10defaults_in_code\x18\x06 \x01(\bR\x0edefaultsInCode\"\xb6\x02\n" +
+	"\x10defaults_in_code\x18\x06 \x01(\bR\x0edefaultsInCode\"\x87\x03\n" +
 	"\x06Worker\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x16\n" +
@@ -1512,7 +1529,9 @@ const file_pawl_api_v1_worker_proto_rawDesc = "" +
 	"\x0eblocked_millis\x18\t \x01(\x03R\rblockedMillis\x12%\n" +
 	"\x0eblocked_queues\x18\n" +
 	" \x03(\tR\rblockedQueues\x12\x18\n" +
-	"\aoverdue\x18\v \x01(\x05R\aoverdue\"\xb4\x01\n" +
+	"\aoverdue\x18\v \x01(\x05R\aoverdue\x12!\n" +
+	"\fbusiest_step\x18\f \x01(\tR\vbusiestStep\x12,\n" +
+	"\x12busiest_step_slots\x18\r \x01(\x05R\x10busiestStepSlots\"\xb4\x01\n" +
 	"\vWorkRequest\x12(\n" +
 	"\x05hello\x18\x01 \x01(\v2\x12.pawl.api.v1.HelloR\x05hello\x12\x16\n" +
 	"\x06credit\x18\x02 \x01(\x05R\x06credit\x12-\n" +
