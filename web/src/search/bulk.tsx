@@ -1,75 +1,24 @@
-// One verb for many executions. A dry run comes first, and the verb is then done to just those that
-// it named: what comes to match the query meanwhile is left alone.
-import { useLayoutEffect, useState } from 'preact/hooks'
-import { call } from '../api/call'
-import { once, useLive } from '../api/live'
-import type { BulkExecutionsRequest, BulkResult, Execution, ListExecutionsRequest } from '../api/types'
+// The dialog of a bulk action. The action applies only to the executions of its dry run, and ignores later matches.
+import { useLayoutEffect, useMemo, useReducer, useState } from 'preact/hooks'
+import { once, refresh, useLive } from '../api/live'
+import type { BulkResult } from '../api/types'
 import { buildField } from '../deployment/field'
 import { otherWarning, Plan, withCode } from '../execution/plan'
 import { cancelEffect, plainVerbs } from '../execution/verbs'
 import { count, plural } from '../format'
 import { retryEffect } from '../forward/retry'
-import { Button, reasonField, useAttempt } from '../ui/action'
+import { Button, reasonField } from '../ui/action'
 import { Form, useFields } from '../ui/form'
-import { Loaded } from '../ui/page'
 import { Failure, Notice } from '../ui/status'
 import { command, Copy, ExecutionLink } from '../ui/text'
 import type { BulkVerb, Targets } from './bulk-buttons'
+import { type Bookmark, dryRun, idsOf, type Item, needsConfirmation, Run } from './bulk-requests'
 
-/** What one call takes. */
-const batch = 1000
-/** So many pages of a list are acted on at a time; the command line takes any number. */
-const mostPages = 10
-/** The limit for retrying the executions that share a stall. It is higher, because that retry repeats no effect. */
-const maxStalledPages = 100
 const shownLinks = 8
 
-async function gather(
-  targets: Targets,
-  maxPages: number,
-): Promise<{ found: Execution[]; more?: boolean; query?: string }> {
-  if (Array.isArray(targets)) return { found: targets }
-  const found: Execution[] = []
-  let cursor: string | undefined = ''
-  let mode: string | undefined
-  for (let page = 0; cursor !== undefined && page < maxPages; page++) {
-    const request: ListExecutionsRequest = { ...targets, cursor, limit: batch }
-    const { executions = [], next, searchMode } = await call('Execution.List', request)
-    found.push(...executions.map(({ id, forwardOnly }) => ({ id, forwardOnly })))
-    cursor = next
-    mode = searchMode
-  }
-  return { found, more: !!cursor, query: commandQuery(targets, mode) }
-}
-
-/**
- * Returns the --query that selects the same executions on the command line, or '' if the command needs their IDs.
- * That flag takes no words, and it reads dates in UTC.
- */
-function commandQuery({ search, query, text, status }: ListExecutionsRequest, searchMode?: string): string {
-  if (text || (search && searchMode !== 'conditions') || /\d{4}-\d\d-\d\d/.test(`${search} ${query}`)) return ''
-  return [search && `(${search})`, query && `(${query})`, status && `status = ${status}`].filter(Boolean).join(' AND ')
-}
-
-/** Sends the request for each execution, with the digest of its plan if that needs confirmation. */
-async function apply(targets: BulkResult[], request: BulkExecutionsRequest) {
-  const results: BulkResult[] = []
-  for (let from = 0; from < targets.length; from += batch) {
-    const part = targets.slice(from, from + batch)
-    const response = await call('Execution.Bulk', {
-      ...request,
-      requestId: request.requestId && `${request.requestId}-${from}`,
-      executionIds: idsOf(part),
-      confirm: Object.fromEntries(part.filter(needsConfirmation).map((r) => [r.executionId!, r.plan!.digest!])),
-    })
-    results.push(...(response.results ?? []))
-  }
-  return { done: results.filter(({ error }) => !error), refused: results.filter(({ error }) => error) }
-}
-
-const idsOf = (results: BulkResult[]): string[] => results.map(({ executionId }) => executionId!)
 const plansOf = (results: BulkResult[]) => results.flatMap(({ plan }) => plan ?? [])
-const needsConfirmation = ({ plan }: BulkResult): boolean => !!plan?.needsConfirmation
+const isAccepted = ({ error }: Item) => !error
+const isRejected = ({ error, finished }: Item) => !!error && !finished
 
 interface BulkProps {
   verb: BulkVerb
@@ -80,19 +29,6 @@ interface BulkProps {
   onDone?: () => void
 }
 
-const classicError = { message: 'The execution is not forward-only. Open it to retry it.' }
-
-async function dryRun({ targets, forwardOnly }: BulkProps, request: BulkExecutionsRequest) {
-  const { found, more, query } = await gather(targets, forwardOnly ? maxStalledPages : mostPages)
-  const forwardIds = new Set(found.filter((e) => e.forwardOnly).map(({ id }) => id))
-  const all = found.map(({ id }): BulkResult => ({ executionId: id }))
-  const isIncluded = ({ executionId }: BulkResult) => !forwardOnly || forwardIds.has(executionId)
-  const { done, refused } = await apply(all.filter(isIncluded), { ...request, dryRun: true })
-  const excluded = all.filter((one) => !isIncluded(one)).map((one) => ({ ...one, error: classicError }))
-  const hasClassic = !forwardOnly && forwardIds.size < found.length
-  return { more, query, done, refused: [...refused, ...excluded], forwardIds, hasClassic }
-}
-
 function effectOf(verb: BulkVerb, hasClassic: boolean, hasForward: boolean): string {
   if (verb === 'Cancel') return cancelEffect
   if (verb !== 'Retry') return plainVerbs[verb]
@@ -100,8 +36,14 @@ function effectOf(verb: BulkVerb, hasClassic: boolean, hasForward: boolean): str
   return hasClassic ? plainVerbs.Retry : hasForward ? retryEffect : ''
 }
 
+/** A large selection is reviewed and applied in several parts. */
 export function Bulk(props: BulkProps) {
-  const { verb: label, initialBuild, onDone } = props
+  const [from, setFrom] = useState<Bookmark>({})
+  return <Part key={from.cursor} {...props} from={from} onNext={setFrom} />
+}
+
+function Part(props: BulkProps & { from: Bookmark; onNext: (from: Bookmark) => void }) {
+  const { verb: label, initialBuild, forwardOnly, onDone, onNext } = props
   const verb = label.toUpperCase() as Uppercase<BulkVerb>
   // This outlasts the dry run, so that the build field stays while a new choice is checked.
   const [hasClassic, setHasClassic] = useState(!!initialBuild)
@@ -116,41 +58,72 @@ export function Bulk(props: BulkProps) {
       }),
     ...(label !== 'Delete' && { reason: reasonField }),
   })
-  const preview = useLive(() => dryRun(props, { verb, build }), [build], once)
-  useLayoutEffect(() => void (preview.data?.hasClassic && setHasClassic(true)), [preview.data])
-  const outcome = useAttempt<Awaited<ReturnType<typeof apply>>>()
+  const [checked, setChecked] = useState({ done: 0, total: 0 })
+  // A dry run ends when the dialog closes or the build changes.
+  const wanted = useMemo(() => new AbortController(), [build])
+  useLayoutEffect(() => () => wanted.abort(), [wanted])
+  const preview = useLive(
+    () =>
+      dryRun(props, { verb, build }, ({ items, total }) => {
+        if (!wanted.signal.aborted) setChecked({ done: items.length, total })
+        return !wanted.signal.aborted
+      }),
+    [build],
+    once,
+  )
+  const { items = [], rest } = preview.data ?? {}
+  const hasForward = items.some((item) => item.forwardOnly)
+  useLayoutEffect(() => {
+    if (!forwardOnly && items.some((item) => !item.forwardOnly)) setHasClassic(true)
+  }, [preview.data])
+  const [run, setRun] = useState<Run>()
+  const [, redraw] = useReducer<number, void>((n) => n + 1, 0)
   const [includeRisky, setIncludeRisky] = useState(false)
   useLayoutEffect(() => setIncludeRisky(false), [build])
-  const { done: accepted = [], refused = [], more, forwardIds } = preview.data ?? {}
+  const [accepted, refused] = [items.filter(isAccepted), items.filter(isRejected)]
   // These warnings need no confirmation, because the operation repeats no work.
-  const hasNote = (r: BulkResult) => !!r.warning && (label === 'Cancel' || !!forwardIds?.has(r.executionId))
-  const isRisky = (r: BulkResult) => needsConfirmation(r) || (!!r.warning && !hasNote(r))
+  const hasNote = (r: Item) => !!r.warning && (label === 'Cancel' || !!r.forwardOnly)
+  const isRisky = (r: Item) => needsConfirmation(r) || (!!r.warning && !hasNote(r))
   const risky = accepted.filter(isRisky)
-  if (outcome.data) {
-    const changed = outcome.data.refused.filter(({ error }) => error?.plan)
+  async function start(run: Run) {
+    setRun(run)
+    await run.resume(redraw)
+    onDone?.()
+    refresh()
+  }
+  const nextPart = rest && (
+    <footer>
+      <button type="button" onClick={() => onNext(rest)}>
+        Review the next executions
+      </button>
+    </footer>
+  )
+  if (run && run.state !== 'idle') return <Running run={run} onStop={() => (run.stop(), redraw())} />
+  // The form stays after a rejection of the first request, so that the user can correct it.
+  if (run && run.results.length + run.unknown.length > 0) {
+    const done = run.results.filter(isAccepted)
+    const changed = run.results.filter((r) => isRejected(r) && r.error?.plan)
+    const isComplete = run.results.length === run.targets.length
     return (
       <>
         <div class="stack">
-          {outcome.data.done.length > 0 && (
-            <Notice tone="good">Applied to {plural(outcome.data.done.length, 'execution')}.</Notice>
-          )}
+          {done.length > 0 && <Notice tone="good">Applied to {plural(done.length, 'execution')}.</Notice>}
+          <Finished among={[...items, ...run.results]} />
           {!includeRisky && risky.length > 0 && (
             <Notice tone="warn">
               Skipped {plural(risky.length, 'execution')} without confirmation: <Links to={risky} />
             </Notice>
           )}
-          <Notes verb={label} results={outcome.data.done.filter(hasNote)} />
+          <Notes verb={label} results={done.filter(hasNote)} />
           <Refused
-            results={[
-              ...(forwardIds?.size ? refused : []),
-              ...outcome.data.refused.filter(({ error }) => !error?.plan),
-            ]}
+            results={[...(hasForward ? refused : []), ...run.results.filter((r) => isRejected(r) && !r.error?.plan)]}
           />
           {changed.length > 0 && (
             <Notice tone="bad">Skipped {plural(changed.length, 'execution')} whose plan has changed.</Notice>
           )}
+          {isComplete ? nextPart : <Stopped run={run} onContinue={() => start(run)} />}
         </div>
-        {changed.length > 0 && (
+        {isComplete && changed.length > 0 && (
           <Bulk verb={label} targets={idsOf(changed).map((id) => ({ id }))} initialBuild={build} onDone={onDone} />
         )}
       </>
@@ -162,63 +135,118 @@ export function Bulk(props: BulkProps) {
   const request = { verb, build, reason, requestId, requireConfirmation: chosen.some(({ plan }) => plan) }
   const compensated = risky.filter(otherWarning).length
   return (
-    <Form onSubmit={() => outcome.attempt(() => apply(chosen, request).finally(onDone))}>
-      <p class="description">This applies to each execution. {effectOf(label, hasClassic, !!forwardIds?.size)}</p>
-      <Loaded live={preview}>
-        {() => (
-          <>
-            <Notice tone="active">
-              Dry run: this would apply to {plural(chosen.length, 'execution')}.
-              {more &&
-                ' More executions may match than the console can change at once. Use the command to change all of them.'}
-            </Notice>
-            <Plan of={plansOf(safe)} />
-            {risky.length > 0 && (
-              <>
-                <div>
-                  <strong>Confirmation is needed for {plural(risky.length, 'execution')}:</strong> <Links to={risky} />
-                </div>
-                <Plan of={plansOf(risky)} />
-                {compensated > 0 && (
-                  <Notice tone="warn">
-                    The failure workflow has already run for {plural(compensated, 'execution')}. Running such an
-                    execution again does not undo its compensation, and another failure repeats it.
-                  </Notice>
-                )}
-                <label class="confirm">
-                  <input
-                    type="checkbox"
-                    checked={includeRisky}
-                    disabled={outcome.busy}
-                    onChange={() => setIncludeRisky(!includeRisky)}
-                  />{' '}
-                  Include executions that need confirmation
-                </label>
-              </>
-            )}
-            <Notes verb={label} results={accepted.filter(hasNote)} />
-            <Refused results={refused} />
-          </>
-        )}
-      </Loaded>
+    <Form onSubmit={() => start(new Run(chosen, request))}>
+      <p class="description">This applies to each execution. {effectOf(label, hasClassic, hasForward)}</p>
+      {!preview.data && !preview.error && <Bar label="Dry run: checked" {...checked} />}
+      <Failure error={preview.error} />
+      {preview.data && (
+        <>
+          <Notice tone="active">
+            Dry run: this would apply to {plural(chosen.length, 'execution')}.
+            {rest && ' More executions may match. You can review them afterwards.'}
+          </Notice>
+          <Finished among={items} />
+          <Plan of={plansOf(safe)} />
+          {risky.length > 0 && (
+            <>
+              <div>
+                <strong>Confirmation is needed for {plural(risky.length, 'execution')}:</strong> <Links to={risky} />
+              </div>
+              <Plan of={plansOf(risky)} />
+              {compensated > 0 && (
+                <Notice tone="warn">
+                  The failure workflow has already run for {plural(compensated, 'execution')}. Running such an execution
+                  again does not undo its compensation, and another failure repeats it.
+                </Notice>
+              )}
+              <label class="confirm">
+                <input type="checkbox" checked={includeRisky} onChange={() => setIncludeRisky(!includeRisky)} /> Include
+                executions that need confirmation
+              </label>
+            </>
+          )}
+          <Notes verb={label} results={accepted.filter(hasNote)} />
+          <Refused results={refused} />
+          {!chosen.length && nextPart}
+        </>
+      )}
       {inputs}
-      <Failure error={outcome.error} />
+      <Failure error={run?.error} />
       <footer>
         <Copy
           named
           label="Copy as command"
-          text={command(`execution ${label.toLowerCase()}`, query ? [] : idsOf(chosen), { query, build, reason })}
+          text={() => command(`execution ${label.toLowerCase()}`, query ? [] : idsOf(chosen), { query, build, reason })}
         />
         <Button
           operation={`Execution.${label}`}
           look={['Cancel', 'Terminate', 'Delete'].includes(label) ? 'primary danger' : 'primary'}
-          disabled={outcome.busy || !chosen.length}
+          disabled={!chosen.length}
         >
           {label} {count(chosen.length)}
         </Button>
       </footer>
     </Form>
   )
+}
+
+/** The bar has no value while the total is unknown. */
+function Bar({ label, done, total }: { label: string; done: number; total: number }) {
+  const max = Math.max(done, total)
+  return (
+    <label class="field" aria-busy="true">
+      <span>
+        {label} {total > 0 ? `${count(done)} of ${plural(max, 'execution')}` : plural(done, 'execution')}
+      </span>
+      <progress {...(total > 0 && { value: done, max })} />
+    </label>
+  )
+}
+
+function Running({ run, onStop }: { run: Run; onStop: () => void }) {
+  return (
+    <div class="stack">
+      <Bar label="Processed" done={run.results.length} total={run.targets.length} />
+      <p class="muted">Keep this tab open. The action continues if you close the dialog.</p>
+      <footer>
+        <button type="button" disabled={run.state === 'stopping'} onClick={onStop}>
+          Stop
+        </button>
+      </footer>
+    </div>
+  )
+}
+
+function Stopped({ run: { unknown, left, error }, onContinue }: { run: Run; onContinue: () => void }) {
+  return (
+    <>
+      <Failure error={error} />
+      {unknown.length > 0 && (
+        <Notice tone="warn">
+          The outcome is unknown for {plural(unknown.length, 'execution')}. It is safe to continue now, because the
+          cluster recognizes a repeated request.
+          <Links to={unknown} />
+        </Notice>
+      )}
+      {left.length > 0 && (
+        <Notice tone="active">
+          Stopped with {plural(left.length, 'execution')} left.
+          <Links to={left} />
+        </Notice>
+      )}
+      <footer>
+        <button type="button" class="primary" onClick={onContinue}>
+          Continue
+        </button>
+      </footer>
+    </>
+  )
+}
+
+function Finished({ among }: { among: Item[] }) {
+  const { length } = among.filter(({ finished }) => finished)
+  if (!length) return null
+  return <Notice tone="good">No retry is needed for {plural(length, 'execution')} that finished meanwhile.</Notice>
 }
 
 function Links({ to }: { to: BulkResult[] }) {
