@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/pawlhq/pawl/cluster/raftadapter"
 	"github.com/pawlhq/pawl/meter"
 )
 
@@ -91,6 +92,9 @@ func (s *Snapshots) Run(ctx context.Context) error {
 		case err == nil:
 			last, pause = now, snapshotRetryMin
 			s.retries.Store(0)
+		case raftadapter.IsSnapshotPostponed(err):
+			s.log.Info("snapshot postponed until the node has caught up", "index", s.replica.Applied(), "again", snapshotRetryMin)
+			notBefore = now.Add(snapshotRetryMin)
 		case ctx.Err() == nil:
 			s.retries.Add(1)
 			s.log.Warn("snapshot failed", "err", err, "again", pause)
@@ -186,7 +190,9 @@ func (s *Snapshots) take(ctx context.Context, why string) error {
 			return nil
 		}
 		if err != nil {
-			s.failed.Add(1)
+			if !raftadapter.IsSnapshotPostponed(err) {
+				s.failed.Add(1)
+			}
 			return fmt.Errorf("take snapshot: %w", err)
 		}
 		took := time.Since(begun)

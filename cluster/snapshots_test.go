@@ -1,8 +1,16 @@
 package cluster
 
 import (
+	"bytes"
+	"context"
+	"log/slog"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/pawlhq/pawl/cluster/raftadapter"
 )
 
 func TestSnapshotIsDueByTheTimeThatAStartWouldTake(t *testing.T) {
@@ -68,4 +76,46 @@ func TestEntriesThatWereAppliedBesideASnapshotCountAsLoad(t *testing.T) {
 			t.Error("a node that has applied nothing is not idle")
 		}
 	})
+}
+
+func TestSnapshotThatWaitsForAMembershipChangeIsNoFailure(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		defer c.stopAll()
+		n := c.leader()
+		c.mustPropose(n, "type")
+		var out bytes.Buffer
+		log, own := slog.New(slog.NewTextHandler(&out, nil)), n.p.Snapshots
+		s := &Snapshots{raft: raftWithUnappliedMembership(c, log), store: own.store, replica: own.replica, space: own.space, cfg: own.cfg, log: log}
+		s.cfg.SnapshotMin, s.cfg.SnapshotMax = 1, 1 // A snapshot is always due.
+		ctx, cancel := context.WithTimeout(t.Context(), 2*snapshotRetryMin)
+		defer cancel()
+		_ = s.Run(ctx)
+		_ = s.raft.Shutdown().Error()
+		if text := out.String(); strings.Contains(text, `level=WARN msg="snapshot`) || strings.Contains(text, "failed to take snapshot") ||
+			strings.Count(text, "snapshot postponed") != 2 || s.failed.Load()+s.retries.Load() != 0 {
+			t.Errorf("got %d failures and %d retries, want none, and two postponed snapshots without a warning:\n%s", s.failed.Load(), s.retries.Load(), text)
+		}
+	})
+}
+
+// raftWithUnappliedMembership returns a Raft whose state machine lags behind the committed configuration, as on a node
+// that is catching up. MockFSM does not apply configuration entries.
+func raftWithUnappliedMembership(c *testCluster, log *slog.Logger) *raft.Raft {
+	c.t.Helper()
+	must := func(err error) {
+		if err != nil {
+			c.t.Fatal(err)
+		}
+	}
+	cfg, store := raft.DefaultConfig(), raft.NewInmemStore()
+	cfg.LocalID, cfg.Logger = "a", raftadapter.Logger(log)
+	address, transport := raft.NewInmemTransport("a")
+	r, err := raft.NewRaft(cfg, new(raft.MockFSM), store, store, raft.NewInmemSnapshotStore(), transport)
+	must(err)
+	must(r.BootstrapCluster(raft.Configuration{Servers: []raft.Server{{ID: "a", Address: address}}}).Error())
+	c.until(time.Minute, "an election", func() bool { return r.State() == raft.Leader })
+	must(r.Apply(nil, 0).Error())
+	must(r.AddVoter("a", address, 0, 0).Error())
+	return r
 }

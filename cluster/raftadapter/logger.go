@@ -2,13 +2,16 @@ package raftadapter
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 )
 
 const (
@@ -45,7 +48,7 @@ type repeated struct {
 // Accept logs one line.
 func (s *sink) Accept(_ string, level hclog.Level, msg string, args ...any) {
 	to := slog.LevelDebug
-	if level >= hclog.Warn {
+	if level >= hclog.Warn && !isHarmless(msg, args) {
 		to = slog.LevelWarn
 	}
 	if !s.log.Enabled(context.Background(), to) {
@@ -61,6 +64,21 @@ func (s *sink) Accept(_ string, level hclog.Level, msg string, args ...any) {
 		}
 	}
 	s.log.Log(context.Background(), to, msg, args...)
+}
+
+// isHarmless reports whether Raft has only skipped or postponed a snapshot. The caller of Snapshot logs that.
+func isHarmless(msg string, args []any) bool {
+	if msg != "failed to take snapshot" || len(args) < 2 {
+		return false
+	}
+	err, _ := args[1].(error)
+	return errors.Is(err, raft.ErrNothingNewToSnapshot) || IsSnapshotPostponed(err)
+}
+
+// IsSnapshotPostponed reports whether Raft has refused a snapshot because the node has not applied the latest
+// membership change yet. Raft has no error value for this case.
+func IsSnapshotPostponed(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "cannot take snapshot now, wait until the configuration entry")
 }
 
 // again reports whether a warning is to be told now, and how many of its kind were not.

@@ -2,11 +2,14 @@ package raftadapter
 
 import (
 	"bytes"
+	"errors"
 	"log/slog"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 func TestWarningsOfRaftAreNotRepeatedAtEachAttempt(t *testing.T) {
@@ -22,4 +25,18 @@ func TestWarningsOfRaftAreNotRepeatedAtEachAttempt(t *testing.T) {
 			t.Errorf("got %d lines about one peer, want 2 that count the others:\n%s", n, out.String())
 		}
 	})
+}
+
+func TestOnlyARealSnapshotFailureIsAWarning(t *testing.T) {
+	for err, want := range map[error]bool{
+		errors.New("cannot take snapshot now, wait until the configuration entry at 9 has been applied (have applied 7)"): false,
+		raft.ErrNothingNewToSnapshot:                                      false,
+		errors.New("failed to persist snapshot: no space left on device"): true,
+	} {
+		var out bytes.Buffer
+		Logger(slog.New(slog.NewTextHandler(&out, nil))).Error("failed to take snapshot", "error", err)
+		if got := strings.Contains(out.String(), "level=WARN"); got != want {
+			t.Errorf("%v: got a warning: %t, want %t", err, got, want)
+		}
+	}
 }
