@@ -332,14 +332,14 @@ func (c *caller) note(n *node, err error, own bool) *Error {
 		}
 	}
 	switch e.Code {
-	case "draining", "unavailable", "not_leader", "no_leader":
+	case "draining", "unavailable", "not_leader", "no_leader", codeTLSRequired, codeForeign:
 		// Another node may know more. One that answers so again and again is asked less and less.
 		c.nodes.learn(leader)
 		c.nodes.failed(n)
 	default:
-		if answered {
+		if answered && (detailOf(ce) != nil || ce.Meta().Get(clusterHeader) != "") { // by a node, and not by a proxy
 			c.nodes.heard(n, leader)
-		} else if e.Code == codeUnreachable && !own {
+		} else if answered || e.Code == codeUnauthenticated || e.Code == codeUnreachable && !own {
 			c.nodes.failed(n)
 		}
 	}
@@ -356,7 +356,9 @@ func (c *caller) WrapStreamingClient(next connect.StreamingClientFunc) connect.S
 			cancel()
 		}
 		if e == nil && spec.StreamType == connect.StreamTypeBidi && n.unaryOnly.Load() {
-			if !n.warned.Swap(true) {
+			if ctx.Value(needsStreamKey{}) != nil {
+				c.nodes.avoid(n)
+			} else if !n.warned.Swap(true) {
 				c.client.log.Info("the path to the node does not support HTTP/2 streams; polling instead", "address", n.host)
 			}
 			return c.client.newUnaryStream(ctx, spec)

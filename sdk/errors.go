@@ -64,6 +64,7 @@ const (
 	codePermissionDenied = "permission_denied"
 	codeTLSRequired      = "tls_required"
 	codeNoNamespace      = "no_namespace"
+	codeForeign          = "foreign"
 )
 
 // Error is the error type of all calls in this package, including those of the raw clients.

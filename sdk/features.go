@@ -42,6 +42,9 @@ type unsupportedError string
 func (e unsupportedError) Error() string { return string(e) }
 func (unsupportedError) Unwrap() error   { return errors.ErrUnsupported }
 
+// missingCallError is an unsupportedError that was inferred from HTTP 404. A restarting proxy can also cause it.
+type missingCallError struct{ unsupportedError }
+
 // require returns an error unless all nodes support a feature. An older node would silently ignore the feature's fields.
 func (c *Client) require(ctx context.Context, feature string) error {
 	if known := c.features.Load(); known != nil && slices.Contains(*known, feature) {
@@ -53,6 +56,7 @@ func (c *Client) require(ctx context.Context, feature string) error {
 // awaitFeature is require without the cached list of features.
 func (c *Client) awaitFeature(ctx context.Context, feature string) error {
 	pause := backoff{first: reconnectFirst, most: pauseMost}
+	unsupported := unsupportedError("the cluster does not support " + describeFeature(feature) + "; upgrade the servers before the workers")
 	var firstResponse time.Time
 	for {
 		resp, err := c.functions.Features(ctx, &apiv1.ListFeaturesRequest{})
@@ -63,8 +67,10 @@ func (c *Client) awaitFeature(ctx context.Context, feature string) error {
 			return nil
 		case err != nil && fault(err).Code != codeUnimplemented:
 			return err
-		case err != nil, time.Since(firstResponse) >= enableTime:
-			return unsupportedError("the cluster does not support " + describeFeature(feature) + "; upgrade the servers before the workers")
+		case err != nil:
+			return missingCallError{unsupported}
+		case time.Since(firstResponse) >= enableTime:
+			return unsupported
 		}
 		_ = sleep(ctx, pause.next(0)) // The next call checks ctx.
 	}

@@ -23,9 +23,11 @@ func WithHealthAddress(address string) WorkerOption {
 	return workerOption(func(o *workerOptions) { o.healthAddress = &address })
 }
 
-// health holds the state that the probes report. A worker shares it with its copies in a test kit.
+// health holds the state of a worker's connections, which the probes report. A worker shares it with its copies in a test kit.
 type health struct {
 	lanes atomic.Pointer[[]*lane] // nil until the worker has registered
+
+	wasConnected atomic.Bool // a node has responded on a lane that is not secondary
 }
 
 // serveHealth answers probes until stop is called. It does nothing if the worker has no health address.

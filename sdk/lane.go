@@ -48,6 +48,7 @@ type lane struct {
 	queues      []string
 	handlers    map[string]*handler
 	protocol    uint32 // the function protocol; 0 if the lane serves no function
+	secondary   bool   // the lane may poll, but another lane needs a stream
 	generation  generation
 
 	sharedSteps, otherFunctions []string // as in Hello
@@ -175,22 +176,20 @@ func (l *lane) idle() bool {
 // keep connects again and again until ctx ends or the lane is idle.
 func (l *lane) keep(ctx context.Context) error {
 	pause := backoff{first: reconnectFirst, most: reconnectMost}
-	denied := denials{client: l.worker.client}
+	refusals := refusals{client: l.worker.client, health: l.worker.health, message: "worker stream failed; reconnecting"}
 	for ctx.Err() == nil && !l.idle() {
 		began := time.Now()
 		err := l.serve(ctx)
 		if ctx.Err() != nil || l.idle() {
 			break
 		}
-		if time.Since(began) > acceptedAfter {
-			denied.count = 0
-		}
+		refusals.attempted(began)
 		switch {
-		case isDenial(err) && denied.tolerate(err):
-		case refused(err):
+		case err == nil:
+		case !refused(err):
+			refusals.warn(err)
+		case !refusals.tolerate(err):
 			return err
-		case err != nil:
-			l.worker.client.log.Warn("worker stream failed; reconnecting", "err", err)
 		}
 		if time.Since(began) > reconnectMost {
 			pause.reset()
@@ -203,7 +202,7 @@ func (l *lane) keep(ctx context.Context) error {
 	return nil
 }
 
-// refused reports whether another stream would fare no better.
+// refused reports whether the error of a stream can stop the worker. See refusals.tolerate.
 func refused(err error) bool {
 	var e *Error
 	if !errors.As(err, &e) {
@@ -220,7 +219,7 @@ func refused(err error) bool {
 // serve sends and receives on one stream until it ends. When ctx ends it closes its
 // side and takes the last answers.
 func (l *lane) serve(ctx context.Context) error {
-	if err := l.worker.client.locate(ctx); err != nil {
+	if err := l.worker.client.locate(withHTTP2Probe(ctx)); err != nil {
 		return err
 	}
 	alive, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -558,7 +557,9 @@ func (s *workStream) receive() error {
 		if err != nil {
 			return err
 		}
-		l.connected.Store(true)
+		if !l.connected.Swap(true) && !l.secondary {
+			l.worker.health.wasConnected.Store(true)
+		}
 		l.worker.invocation.noteResponse(l)
 		l.skippedMillis.Store(msg.SkippedMillis)
 		for _, res := range msg.Results {

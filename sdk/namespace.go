@@ -91,7 +91,7 @@ func (c *Client) confirmNamespace(ctx context.Context, path string) *Error {
 		asked := c.nodes.generation()
 		err := c.awaitFeature(ctx, featureNamespaces)
 		if errors.Is(err, errors.ErrUnsupported) {
-			return namespacesUnsupported(c.Namespace())
+			return namespacesUnsupported(c.Namespace(), err)
 		}
 		if err != nil {
 			return fault(err)
@@ -101,8 +101,8 @@ func (c *Client) confirmNamespace(ctx context.Context, path string) *Error {
 	return nil
 }
 
-func namespacesUnsupported(name string) *Error {
-	return &Error{Code: codeNamespacesUnsupported, Definite: true, cause: errors.ErrUnsupported,
+func namespacesUnsupported(name string, cause error) *Error {
+	return &Error{Code: codeNamespacesUnsupported, Definite: true, cause: cause,
 		Message: fmt.Sprintf("the cluster does not support namespaces; namespace %q needs Pawl 0.6.0 or later on every server", name)}
 }
 

@@ -1,6 +1,7 @@
 package pawl
 
 import (
+	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -63,7 +64,7 @@ func (t *namespaced) confirm(req *http.Request) (cluster string, err error) {
 		return "", e
 	}
 	if !slices.Contains(resp.GetFeatures(), featureNamespaces) {
-		return "", namespacesUnsupported(t.client.Namespace())
+		return "", namespacesUnsupported(t.client.Namespace(), errors.ErrUnsupported)
 	}
 	cluster = call.ResponseHeader().Get(clusterHeader)
 	t.confirmed.Store(req.URL.Host, cluster)

@@ -20,6 +20,8 @@ const (
 	// well, and the address that a leader gives may be of no use from here.
 	downFirst = 250 * time.Millisecond
 	downMost  = 30 * time.Second
+	// avoidTime exceeds the longest pause between a worker's attempts, so that its next attempt uses another address.
+	avoidTime = 2 * reconnectMost
 	// maxNodes bounds what is learned from answers; a cluster has fewer nodes.
 	maxNodes = 64
 )
@@ -231,6 +233,14 @@ func (ns *nodes) failed(n *node) {
 	ns.mu.Lock()
 	defer ns.mu.Unlock()
 	ns.failedLocked(n)
+}
+
+// avoid records that a worker cannot use n, although n responds. Its responses keep the ordinary backoff short.
+func (ns *nodes) avoid(n *node) {
+	ns.mu.Lock()
+	defer ns.mu.Unlock()
+	ns.failedLocked(n)
+	n.downUntil = n.failed.Add(avoidTime)
 }
 
 func (ns *nodes) failedLocked(n *node) {

@@ -2,9 +2,9 @@ package pawl
 
 import (
 	"sync/atomic"
+	"time"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 )
 
 // maxPollCount is the largest number of tasks that a node dispatches in one poll.
@@ -13,7 +13,7 @@ const maxPollCount = 100
 // pollingWorker translates WorkerService.Work into calls of TaskService.
 type pollingWorker struct {
 	stream *unaryStream
-	tasks  apiv1client.TaskServiceClient
+	client *Client
 	name   string       // set by the first request
 	credit atomic.Int32 // free slots of the worker
 	wake   chan struct{}
@@ -35,10 +35,18 @@ func (w *pollingWorker) handle(request any) {
 	}
 }
 
-// poll fetches tasks while the worker has credit.
+// poll fetches tasks while the worker has credit. It asks the worker to reconnect when a real stream is possible.
 func (w *pollingWorker) poll(queues []string) {
-	s := w.stream
+	s, probed := w.stream, time.Now()
 	for s.isOpen() {
+		if time.Since(probed) >= http2RetryInterval {
+			if w.client.streamsAreAvailable(s.ctx) {
+				s.respond(&apiv1.WorkResponse{GoElsewhere: new(apiv1.GoElsewhere)})
+				return
+			}
+			probed = time.Now()
+			continue // The stream may have been closed meanwhile.
+		}
 		credit := w.credit.Load()
 		if credit <= 0 {
 			select {
@@ -49,7 +57,7 @@ func (w *pollingWorker) poll(queues []string) {
 			continue
 		}
 		// The queue names already include the domain.
-		resp, err := w.tasks.Poll(s.ctx, &apiv1.PollTasksRequest{Worker: w.name, Types: queues, Count: min(credit, maxPollCount), TimeoutMillis: pollMillis})
+		resp, err := w.client.tasks.Poll(s.ctx, &apiv1.PollTasksRequest{Worker: w.name, Types: queues, Count: min(credit, maxPollCount), TimeoutMillis: pollMillis})
 		if err != nil {
 			s.cancel(err)
 			return
@@ -77,22 +85,22 @@ func (w *pollingWorker) report(r *apiv1.Report) {
 func (w *pollingWorker) send(r *apiv1.Report, res *apiv1.ReportResult) (position string, err error) {
 	ctx := w.stream.ctx
 	if c := r.GetComplete(); c != nil {
-		resp, err := w.tasks.Complete(ctx, &apiv1.CompleteTaskRequest{TaskId: r.TaskId, Lease: r.Lease, Output: c.Output, Worker: w.name})
+		resp, err := w.client.tasks.Complete(ctx, &apiv1.CompleteTaskRequest{TaskId: r.TaskId, Lease: r.Lease, Output: c.Output, Worker: w.name})
 		return resp.GetPosition(), err
 	}
 	if f := r.GetFail(); f != nil {
-		resp, err := w.tasks.Fail(ctx, &apiv1.FailTaskRequest{TaskId: r.TaskId, Lease: r.Lease, Reason: f.Reason, Terminal: f.Terminal, Output: f.Output, Worker: w.name,
+		resp, err := w.client.tasks.Fail(ctx, &apiv1.FailTaskRequest{TaskId: r.TaskId, Lease: r.Lease, Reason: f.Reason, Terminal: f.Terminal, Output: f.Output, Worker: w.name,
 			RetryAfterMillis: f.RetryAfterMillis, CodeMismatch: f.CodeMismatch, UnusableResult: f.UnusableResult})
 		return resp.GetPosition(), err
 	}
-	extended, err := w.tasks.Extend(ctx, &apiv1.ExtendTaskRequest{TaskId: r.TaskId, Lease: r.Lease})
+	extended, err := w.client.tasks.Extend(ctx, &apiv1.ExtendTaskRequest{TaskId: r.TaskId, Lease: r.Lease})
 	if _, renewal := r.What.(*apiv1.Report_Extend); renewal || err != nil {
 		res.CancelRequested, res.Dropped = extended.GetCancelRequested(), extended.GetDropped()
 		return extended.GetPosition(), err
 	}
 	// Only Update returns a task to its queue, and it takes no lease. The renewal above has shown that
 	// this worker holds the lease, and reserves it for another response timeout.
-	resp, err := w.tasks.Update(ctx, &apiv1.UpdateTaskRequest{TaskId: r.TaskId, Status: apiv1.Task_IN_PROGRESS,
+	resp, err := w.client.tasks.Update(ctx, &apiv1.UpdateTaskRequest{TaskId: r.TaskId, Status: apiv1.Task_IN_PROGRESS,
 		Output: r.GetProgress().GetOutput(), CallbackSeconds: r.GetProgress().GetCallbackSeconds(), Worker: w.name})
 	return resp.GetPosition(), err
 }

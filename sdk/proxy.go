@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/pawlhq/pawl/internal/apistub"
 )
@@ -18,6 +19,26 @@ import (
 
 // protocolHeader is set in the response to a status call that reached the node over HTTP/1.
 const protocolHeader = "Pawl-Protocol"
+
+// http2RetryInterval is how often a polling worker checks whether it can use a stream again.
+const http2RetryInterval = 30 * time.Second
+
+type http2ProbeKey struct{}
+
+// withHTTP2Probe returns a context whose status calls try HTTP/2 even at a downgraded address. Reset connections
+// can cause a downgrade, so it must not be permanent.
+func withHTTP2Probe(ctx context.Context) context.Context {
+	return context.WithValue(ctx, http2ProbeKey{}, true)
+}
+
+// streamsAreAvailable tries HTTP/2 again, and reports whether a new stream would avoid the polling fallback.
+func (c *Client) streamsAreAvailable(ctx context.Context) bool {
+	if c.locate(withHTTP2Probe(ctx)) != nil {
+		return false
+	}
+	n := c.caller.pick()
+	return c.nodes.isVerified(n) && !n.unaryOnly.Load()
+}
 
 // newHTTP1Transport returns the transport for addresses without HTTP/2. HTTP/1.1 has no pings, so
 // only the timeout of a call detects an unresponsive node.
@@ -55,13 +76,14 @@ func (r *router) send(req *http.Request, n *node) (resp *http.Response, err erro
 	credentials := r.credentials.get()
 	credentials.authorize(req)
 	t := credentials.transports
-	if n.http1.Load() {
+	http1 := n.http1.Load() && req.Context().Value(http2ProbeKey{}) == nil
+	if http1 {
 		resp, err = t.http1.Do(req)
 	} else {
 		resp, err = t.http2.Do(req)
 	}
 	if req.URL.Path == apistub.ClusterServiceStatusProcedure {
-		if err != nil && !n.http1.Load() {
+		if err != nil && !http1 {
 			resp, err = t.tryHTTP1(req, err)
 		}
 		if err == nil && resp.StatusCode == http.StatusOK {

@@ -24,7 +24,7 @@ const (
 )
 
 var (
-	errNoFunctions = unsupportedError("the cluster does not support durable functions; upgrade all its nodes")
+	errNoFunctions = missingCallError{"the cluster does not support durable functions; upgrade all its nodes"}
 	errOldProtocol = unsupportedError("the cluster does not support version 2 of the function protocol; upgrade the servers before the workers")
 )
 
@@ -53,6 +53,7 @@ func Register(ctx context.Context, c *Client, ds ...Declaration) error {
 // registration sends the declarations of a program to the cluster.
 type registration struct {
 	client *Client
+	health *health // of the worker
 	build  string
 	domain string // of the worker
 	// explicit is set for Register, which fails on a missing permission or an outage. A worker warns or waits instead.
@@ -62,7 +63,7 @@ type registration struct {
 }
 
 func (w *Worker) registration() registration {
-	return registration{client: w.client, build: w.options.build, domain: w.options.domain,
+	return registration{client: w.client, health: w.health, build: w.options.build, domain: w.options.domain,
 		hasStepDomain: w.options.stepDomain != "", skipTriggers: w.settings.SkipTriggers}
 }
 
@@ -97,24 +98,26 @@ func (r registration) run(ctx context.Context, handlers map[string]*handler) err
 
 // retry calls send until it succeeds, fails permanently, or ctx ends.
 func (r registration) retry(ctx context.Context, send func(context.Context) error) error {
-	denied := denials{client: r.client}
+	refusals := refusals{client: r.client, health: r.health, message: "worker registration failed; retrying"}
 	pause := backoff{first: reconnectFirst, most: reconnectMost}
 	var firstConflict time.Time
 	for {
+		began := time.Now()
 		once, cancel := context.WithTimeout(ctx, registerTime)
 		err := send(once)
 		cancel()
+		refusals.attempted(began)
 		var again bool
 		switch {
-		case err == nil, ctx.Err() != nil, errors.Is(err, errors.ErrUnsupported):
+		case err == nil, ctx.Err() != nil:
 		case errors.Is(err, ErrConflict):
 			firstConflict = cmp.Or(firstConflict, time.Now())
 			again = r.build == "" && time.Since(firstConflict) < enableTime // sendBuild has already waited for its feature.
 		case r.explicit:
-		case isDenial(err):
-			again = denied.tolerate(err)
+		case !errors.Is(err, errors.ErrUnsupported) && fault(err).passes():
+			again = true
 		default:
-			again = fault(err).passes()
+			again = refusals.tolerate(err)
 		}
 		if !again {
 			return err

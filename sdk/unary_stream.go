@@ -48,7 +48,7 @@ func (c *Client) newUnaryStream(ctx context.Context, spec connect.Spec) *unarySt
 			"node supports only HTTP/1.1 polling; connect to the nodes directly, or enable HTTP/2 on both sides of the proxy"})
 	}
 	if spec.Procedure == apistub.WorkerServiceWorkProcedure {
-		s.handle = (&pollingWorker{stream: s, tasks: c.tasks, wake: make(chan struct{}, 1)}).handle
+		s.handle = (&pollingWorker{stream: s, client: c, wake: make(chan struct{}, 1)}).handle
 	} else {
 		s.handle = (&pollingSession{stream: s, executions: c.executions}).handle
 	}

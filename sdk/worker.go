@@ -322,7 +322,8 @@ func (w *Worker) add(h *handler) {
 // exist (ErrNoNamespace), or if handlers outlive the drain timeout. Their tasks are dispatched again when their
 // leases expire.
 // It also returns an error if a declaration is invalid, or needs a newer cluster (errors.ErrUnsupported).
-// After a restart of "pawl dev", Run abandons its tasks and serves the new cluster.
+// Run retries the errors of a proxy or of a single address. If the worker has never been connected, Run returns such
+// an error after five seconds. After a restart of "pawl dev", Run abandons its tasks and serves the new cluster.
 //
 // If the cluster refuses the worker's credential, Run cancels the handlers and returns
 // ErrUnauthenticated or ErrPermissionDenied. With a token file, a token function or a client
@@ -449,6 +450,10 @@ func (w *Worker) lanes(handlers map[string]*handler) ([]*lane, error) {
 	}
 	if len(shared.queues) > 0 {
 		lanes = append(lanes, shared)
+	}
+	needsStream := slices.ContainsFunc(lanes, func(l *lane) bool { return l.protocol != 0 })
+	for _, l := range lanes {
+		l.secondary = needsStream && l.protocol == 0
 	}
 	return lanes, nil
 }
