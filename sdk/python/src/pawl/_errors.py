@@ -191,6 +191,7 @@ class ClusterError(PawlError):
     """
 
     _development_cluster = ""  # the id of the `pawl dev` server that refused a request for another cluster
+    _from_proxy = False  # The HTTP response does not identify a Pawl node.
 
     def __init__(self, code: str, message: str, definite: bool = True) -> None:
         super().__init__(code, message, definite)

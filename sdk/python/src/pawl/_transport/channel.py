@@ -24,6 +24,7 @@ from pawl._version import __version__
 from pawl.api.v1 import build_pb2, execution_pb2, task_pb2
 from pawl.api.v1.cluster_pb2 import ClusterStatusRequest
 from pawl.api.v1.function_pb2 import ListFeaturesRequest
+from pawl.api.v1.worker_pb2 import WorkRequest
 
 # The cluster remembers request ids for ten minutes, so all retries must happen well before that.
 MAX_TIMEOUT = 300.0
@@ -33,6 +34,7 @@ _LONG_TRY_SECONDS = 60.0
 # A proxy answers pings itself, so only missing response headers show that the node behind it has died.
 _HEADER_SECONDS = 10.0
 _WAIT_SLACK_SECONDS = 5.0
+_AVOID_SECONDS = 4.0  # longer than the pause between two attempts of a worker
 _BYTES_PER_SECOND = 64 << 10
 _COMPLAIN_AFTER_SECONDS = 2.0
 _COMPLAIN_EVERY_SECONDS = 30.0
@@ -164,6 +166,9 @@ class Channel:
         method = method_of(request)
         node = await self._pick_for(method)
         if duplex and not node.streams:
+            if request is WorkRequest.DESCRIPTOR:  # The worker tries the other addresses, and then this one again.
+                node.verified = False
+                self.nodes.failed(node, _AVOID_SECONDS)
             raise cluster_error("no_streams", f"{node.host} reaches the node over HTTP/1; {NEEDS_HTTP2}")
         first = True
 
@@ -184,13 +189,14 @@ class Channel:
 
     async def require(self, feature: str) -> None:
         """Raises a ClusterError unless every node supports the feature. An older node would ignore its fields."""
-        deadline, backoff = 0.0, Backoff(0.02, 0.5)
+        deadline, backoff, from_proxy = 0.0, Backoff(0.02, 0.5), False
         while feature not in self.features:
             try:
                 self.features.update((await self.call(ListFeaturesRequest())).features)
             except ClusterError as error:
                 if error.code != "unimplemented":
                     raise
+                from_proxy = error._from_proxy
                 break
             deadline = deadline or time.monotonic() + ENABLE_SECONDS
             if feature in self.features or time.monotonic() > deadline:
@@ -198,7 +204,9 @@ class Channel:
             await asyncio.sleep(backoff.next())
         if feature not in self.features:
             problem = f"the cluster does not support {feature.replace('_', ' ')}"
-            raise cluster_error("unimplemented", f"{problem}; upgrade the servers before the workers")
+            unsupported = cluster_error("unimplemented", f"{problem}; upgrade the servers before the workers")
+            unsupported._from_proxy = from_proxy
+            raise unsupported
 
     def successor(self) -> "Channel":
         """Closes this channel, and returns a new one that is pinned to the same cluster."""
@@ -218,13 +226,14 @@ class Channel:
         if error.code == "wrong_cluster" and "restart this program" not in error.message:
             error.message += "; if the cluster was replaced or restored from a backup, restart this program"
         self.nodes.learn_leader(error.leader)
-        if isinstance(error, Unavailable | Misconfigured):
+        if isinstance(error, Unavailable | Misconfigured) or error._from_proxy or error.code == "foreign":
             self.nodes.failed(node)
         if not isinstance(error, Misconfigured):
             return error
-        node.misconfigured, node.verified = True, False
+        node.misconfigured, node.verified = error.code, False
         # The error is final only if no given address works. A certificate may be replaced at any time.
-        final = all(other.misconfigured for other in self.nodes.all.values() if other.given)
+        codes = {other.misconfigured for other in self.nodes.all.values() if other.given}
+        final = codes == {"wrong_cluster"} if error.code == "wrong_cluster" else "" not in codes
         if final and not (error.code == "tls" and self._cluster):
             return error
         return cluster_error("unreachable", error.message)
@@ -270,9 +279,9 @@ class Channel:
             if error.code != "unimplemented":
                 raise
             advice = f'namespace "{self.settings.namespace}" needs Pawl 0.6.0 or later on every server'
-            raise cluster_error(
-                "namespaces_unsupported", f"the cluster does not support namespaces; {advice}"
-            ) from None
+            unsupported = cluster_error("namespaces_unsupported", f"the cluster does not support namespaces; {advice}")
+            unsupported._from_proxy = error._from_proxy
+            raise unsupported from None
         return await self._pick()
 
     async def _pick(self) -> Node:
@@ -358,6 +367,6 @@ class Channel:
         self.nodes.heard(node, stream.headers.get(b"pawl-leader", b"").decode())
         if not self._cluster:
             self._development = bool(stream.development_cluster())
-        if b"pawl-protocol" in stream.headers:
-            node.streams = False
+        if method.path.endswith(b"ClusterService/Status"):
+            node.streams = b"pawl-protocol" not in stream.headers
         return method.parse(responses[0])

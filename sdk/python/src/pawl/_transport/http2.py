@@ -223,7 +223,10 @@ class Stream:
 
     def receive_end(self, host: str) -> ClusterError | None:
         if (status := int(self.headers[b":status"])) != 200:
-            return _error_from_response(host, status, bytes(self._received))
+            error = _error_from_response(host, status, bytes(self._received))
+            has_detail = ErrorDetail.DESCRIPTOR.full_name.encode() in self._received
+            error._from_proxy = not has_detail and b"pawl-cluster" not in self.headers
+            return error
         if self._framed or not self.headers.get(b"content-type", b"").startswith(b"application/proto"):
             return cluster_error("unreachable", f"{host} sent an incomplete response, or is not a Pawl node", False)
         self._on_message(bytes(self._received))

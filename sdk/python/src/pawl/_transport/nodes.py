@@ -56,7 +56,7 @@ class Node:
         self.streams = True  # The whole path to the node supports HTTP/2.
         self.silent = False  # It accepts data, but does not respond.
         self.probing = False
-        self.misconfigured = False
+        self.misconfigured = ""  # the code of its last error, if that is a Misconfigured
         self.failed_at = 0.0
         self.down_until = 0.0
         self.backoff = Backoff(0.25, 30)
@@ -150,14 +150,14 @@ class Nodes:
 
     def heard(self, node: Node, leader: str) -> None:
         node.backoff.reset()
-        node.down_until, node.silent, node.misconfigured = 0.0, False, False
+        node.down_until, node.silent, node.misconfigured = 0.0, False, ""
         self.learn_leader(leader)
 
-    def failed(self, node: Node) -> None:
+    def failed(self, node: Node, at_least: float = 0) -> None:
         node.silent = node.silent or any(connection.silent for connection in node.connections)
         node.connections = [connection for connection in node.connections if not connection.closed]
         if (now := time.monotonic()) >= node.down_until:  # Concurrent calls that fail together count once.
-            node.down_until = now + node.backoff.next()
+            node.down_until = now + node.backoff.next(at_least)
         node.failed_at = now
         if self._leader is node:
             self._leader = None

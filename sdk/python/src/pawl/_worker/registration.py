@@ -21,6 +21,7 @@ from pawl._transport.nodes import Backoff
 from pawl._worker.job import StepCode
 from pawl.api.v1 import function_pb2 as pb
 from pawl.api.v1.build_pb2 import RegisterBuildRequest
+from pawl.api.v1.cluster_pb2 import ClusterStatusRequest
 
 Declaration = Step[..., Any, Any] | Function[..., Any, Any]
 
@@ -188,6 +189,7 @@ class Registration:
             self._report((await channel.call(request)).declarations)
         except ClusterError as error:
             if error.code == "unimplemented" and not has_options:
+                await channel.call(ClusterStatusRequest())  # An old node answers this call, unlike a restarting proxy.
                 return
             if found := re.search(r"steps\[(\d+)]", f"{error.field} {error}"):
                 error.message = f"{list(steps.values())[int(found[1])]._origin}: {error.message}"
@@ -211,7 +213,8 @@ class Registration:
                 return
             except ClusterError as error:
                 if error.code == "unimplemented":
-                    raise cluster_error(error.code, f"the cluster does not support functions: {error}") from None
+                    error.message = f"the cluster does not support functions: {error.message}"
+                    raise
                 deadline = deadline or time.monotonic() + ENABLE_SECONDS
                 if not isinstance(error, Conflict) or time.monotonic() > deadline:
                     raise

@@ -47,6 +47,11 @@ _CLOSE_SECONDS = 2.0
 # A worker with renewable credentials waits this long for new ones. A Kubernetes secret takes up to two minutes.
 _CREDENTIAL_SECONDS = 300.0
 _ACCEPTED_SECONDS = 12.0  # A node refuses a stream sooner, and sends no message to confirm one.
+# A worker that has never been connected retries inconclusive errors for this time, which covers a proxy's restart.
+_START_SECONDS = 5.0
+# These errors may come from a proxy, a single address or a temporary state of a node.
+_INCONCLUSIVE = ("no_streams", "tls", "tls_required", "foreign", "invalid_argument", "internal", "exhausted")
+# Only these errors of a stream can stop a worker, besides a refused credential.
 _FATAL = (
     "malformed", "invalid_argument", "unimplemented", "tls", "tls_required", "wrong_cluster", "no_streams",
     "no_namespace", "namespaces_unsupported",
@@ -274,7 +279,8 @@ class Service:
         self._health_listener = health_listener
         self._serving: asyncio.Task[None]
         self._stopping = asyncio.Event()
-        self._refused_since = 0.0
+        self._refused_since = self._inconclusive_since = 0.0
+        self._was_connected = False  # Unlike WorkStream.connected, it outlasts a restart.
         self.ended = channel.engine.submit(self._run())
 
     def request_stop(self) -> None:
@@ -392,7 +398,7 @@ class Service:
                 await self._serve_stream()
             except ClusterError as error:
                 if time.monotonic() - began > _ACCEPTED_SECONDS:
-                    self._refused_since = 0
+                    self._refused_since = self._inconclusive_since = 0
                 if not await self._tolerates(error, registering=not registered):
                     error.definite = True
                     raise
@@ -410,6 +416,7 @@ class Service:
         work_stream = self.work_stream
 
         def receive(response: WorkResponse) -> None:
+            self._was_connected = True
             work_stream.receive(response)
             if response.HasField("go_elsewhere"):  # The node answers the reports that it has, and ends the stream.
                 work_stream.stream = None
@@ -428,13 +435,18 @@ class Service:
             raise self._channel.note(node, error)
 
     async def _tolerates(self, error: ClusterError, registering: bool) -> bool:
+        """Reports whether the worker should try again after the error."""
+        inconclusive = error._from_proxy or error.code in _INCONCLUSIVE
         if not isinstance(error, Unauthenticated | PermissionDenied):
-            return error.temporary if registering else error.code not in _FATAL
-        if not self._channel.settings.renewable:
-            return False
-        await self._channel.reload_credentials(force=True)
-        self._refused_since = self._refused_since or time.monotonic()
-        return time.monotonic() - self._refused_since < _CREDENTIAL_SECONDS
+            if error.temporary if registering else error.code not in _FATAL:
+                return True
+            self._refused_since = 0
+        elif self._channel.settings.renewable or (inconclusive and self._was_connected):
+            await self._channel.reload_credentials(force=True)
+            self._refused_since = self._refused_since or time.monotonic()
+            return time.monotonic() - self._refused_since < _CREDENTIAL_SECONDS
+        self._inconclusive_since = self._inconclusive_since or time.monotonic()
+        return inconclusive and (self._was_connected or time.monotonic() - self._inconclusive_since < _START_SECONDS)
 
 
 def serve(*declarations: Declaration | type, **options: Any) -> None:
