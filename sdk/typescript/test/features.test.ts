@@ -129,8 +129,10 @@ test('now follows skipped time', async (t) => {
 
 test('an older server refuses new features, and still serves programs that use none', async (t) => {
   const proxy = await startProxy(t, kit.address)
+  // A node, unlike a restarting proxy, names its cluster.
+  const notFound = { ':status': 404, 'pawl-cluster': (await kit.client.api.cluster.status()).clusterId }
   const without = (method: string) => {
-    proxy.intercepts.set(method, (stream) => stream.resume().respond({ ':status': 404 }, { endStream: true }))
+    proxy.intercepts.set(method, (stream) => stream.resume().respond(notFound, { endStream: true }))
     return { address: proxy.address, discovery: false }
   }
   const single = pawl.step('single', { retries: 0 }, () => 1)

@@ -174,8 +174,10 @@ test('misuse of an inline step is refused', async (t) => {
 
 test('an older server gets no inline step, tool or supplied result', async (t) => {
   const proxy = await startProxy(t, kit.address)
+  // A node, unlike a restarting proxy, names its cluster.
+  const notFound = { ':status': 404, 'pawl-cluster': (await kit.client.api.cluster.status()).clusterId }
   const older = () => {
-    proxy.intercepts.set('Features', (stream) => stream.resume().respond({ ':status': 404 }, { endStream: true }))
+    proxy.intercepts.set('Features', (stream) => stream.resume().respond(notFound, { endStream: true }))
     return { address: proxy.address, discovery: false }
   }
   const tool = pawl.fn('new_tool', { tool: { description: 'Does nothing.' } }, () => 1)

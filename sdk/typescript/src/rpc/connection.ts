@@ -4,7 +4,7 @@ import type { DescMessage, DescMethod, MessageInitShape, MessageShape } from '@b
 import { MethodOptions_IdempotencyLevel as Idempotency } from '@bufbuild/protobuf/wkt'
 import { messageOf } from '../errors.js'
 import { ClusterService } from '../gen/cluster_pb.js'
-import type { GoElsewhere } from '../gen/common_pb.js'
+import { ErrorDetailSchema, type GoElsewhere } from '../gen/common_pb.js'
 import { currentTrace } from '../tracing.js'
 import { Backoff, pause } from './backoff.js'
 import { encodeMessage } from './encoder.js'
@@ -23,6 +23,8 @@ const longTryMillis = 65_000
 const statusMillis = 15_000
 /** A proxy answers pings itself, so only missing response headers show that the node behind it has died. */
 const headerMillis = 10_000
+/** Exceeds the pause between two attempts of a worker, so that its next attempt uses another address. */
+const avoidMillis = 4000
 const maxTimerMillis = 2 ** 31 - 1
 const leastBytesPerMilli = 64
 const sendBufferBytes = 1 << 20
@@ -171,7 +173,11 @@ export class Connection {
     decode = (bytes: Uint8Array) => fromBinary<O>(method.output, bytes),
   ): Promise<Stream<I>> {
     const node = await this.pickFor(method, signal)
-    if (method.methodKind === 'bidi_streaming' && node.unaryOnly) {
+    if (method.methodKind === 'bidi_streaming' && (node.unaryOnly || node.http1)) {
+      if (method.name === 'Work') {
+        node.verified = false // Reset connections can cause a downgrade, so the next attempt tries HTTP/2 again.
+        this.nodes.failed(node, avoidMillis)
+      }
       throw new PawlError(
         'no_streams',
         `a worker needs HTTP/2 from end to end, but the path to ${node.host} uses HTTP/1.1; ` +
@@ -270,7 +276,8 @@ export class Connection {
     } catch (error) {
       if (!(error instanceof PawlError) || error.code !== 'unimplemented') throw error
       const advice = `namespace "${this.settings.namespace}" needs Pawl 0.6.0 or later on every server`
-      throw new PawlError('namespaces_unsupported', `the cluster does not support namespaces; ${advice}`)
+      const unsupported = new PawlError('namespaces_unsupported', `the cluster does not support namespaces; ${advice}`)
+      throw Object.assign(unsupported, { fromProxy: error.fromProxy })
     }
     return this.pick(signal)
   }
@@ -294,7 +301,8 @@ export class Connection {
         this.nodes.failed(node)
         const untried = this.nodes.all.some((other) => other.verified || other.failedAt === 0)
         const elsewhere = !/^(wrong_cluster|cluster_replaced)$/.test(error.code) && (!node.given || untried)
-        throw new PawlError(elsewhere ? 'unreachable' : error.code, error.message, true, { cause: error.cause })
+        const { code, message, cause, fromProxy } = error
+        throw Object.assign(new PawlError(elsewhere ? 'unreachable' : code, message, true, { cause }), { fromProxy })
       })
       .finally(() => (node.verifying = undefined))
     return node.verifying
@@ -390,6 +398,11 @@ export class Connection {
           sender.abort(error instanceof PawlError ? error : invalidResponse(node, error))
         }
       }
+      const pageError = () => {
+        const body = Buffer.concat(page)
+        const fromProxy = !('pawl-cluster' in received) && !body.includes(ErrorDetailSchema.typeName)
+        return Object.assign(toError(node.host, status, body), { fromProxy })
+      }
       const receiver: Receiver = {
         response: (code, response) => {
           status = code
@@ -400,7 +413,7 @@ export class Connection {
         end: (error) => {
           this.senders.delete(sender)
           if (!error && status === 200) resolve(received)
-          else reject(this.note(node, error ?? toError(node.host, status, Buffer.concat(page))))
+          else reject(this.note(node, error ?? pageError()))
         },
       }
       sender =
@@ -425,7 +438,8 @@ export class Connection {
   /** Records the consequences of an error for the selection of nodes. */
   private note(node: Node, error: PawlError): PawlError {
     this.nodes.learnLeader(error.leaderAddress)
-    if (/^(draining|unavailable|not_leader|no_leader|unreachable|tls)$/.test(error.code)) this.nodes.failed(node)
+    const unusable = /^(draining|unavailable|not_leader|no_leader|unreachable|tls|tls_required|foreign)$/
+    if (error.fromProxy || unusable.test(error.code)) this.nodes.failed(node)
     // After a first response, a failed handshake is temporary, because certificates are replaced at run time.
     return error.code === 'tls' && node.verified ? new PawlError('unreachable', error.message) : error
   }

@@ -23,6 +23,8 @@ export class PawlError extends Error {
   plan?: RepairPlan
   /** @internal */
   leaderAddress = ''
+  /** @internal The HTTP response does not identify a Pawl node. */
+  fromProxy = false
 
   constructor(
     /** A stable code, such as not_found, already_exists or unreachable. */

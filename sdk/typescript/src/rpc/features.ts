@@ -33,12 +33,14 @@ const descriptions: Partial<Record<Feature, string>> = {
 export async function requireFeature(connection: Connection, feature: Feature, options?: CallOptions): Promise<void> {
   if (connection.features.includes(feature)) return
   let deadline: number | undefined
+  let fromProxy = false
   for (const backoff = new Backoff(10, 250); ; await pause(backoff.next(), options?.signal)) {
     try {
       connection.features = (await connection.call(FunctionService.method.features, {}, options)).features
     } catch (error) {
-      if (error instanceof PawlError && error.code === 'unimplemented') break
-      throw error
+      if (!(error instanceof PawlError && error.code === 'unimplemented')) throw error
+      fromProxy = error.fromProxy
+      break
     }
     if (connection.features.includes(feature)) return
     deadline ??= performance.now() + enableMillis
@@ -46,5 +48,7 @@ export async function requireFeature(connection: Connection, feature: Feature, o
   }
   const details = descriptions[feature] ?? ''
   const problem = `the cluster does not support ${feature.replace('_', ' ')}${details}`
-  throw new PawlError('unimplemented', `${problem}; upgrade the servers before the workers`)
+  throw Object.assign(new PawlError('unimplemented', `${problem}; upgrade the servers before the workers`), {
+    fromProxy,
+  })
 }

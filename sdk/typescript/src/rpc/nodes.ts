@@ -82,10 +82,10 @@ export class Nodes {
     node.silent = false
   }
 
-  failed(node: Node): void {
+  failed(node: Node, atLeastMillis = 0): void {
     // All requests on a broken connection fail together, which counts once.
     const now = performance.now()
-    if (now >= node.downUntil) node.downUntil = now + node.backoff.next()
+    if (now >= node.downUntil) node.downUntil = now + node.backoff.next(atLeastMillis)
     node.failedAt = now
     if (this.leader === node) this.leader = undefined
   }

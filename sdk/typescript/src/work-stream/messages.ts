@@ -29,6 +29,8 @@ export interface WorkStreamConfig {
   registration: Registration
   leaseMillis: number
   leaseOverrides: boolean
+  /** A node has responded on a stream of an earlier session. */
+  wasConnected?: boolean
 }
 
 /** The workerData of the work stream thread. */

@@ -1,6 +1,7 @@
 // Sends a program's functions, step defaults and triggers to the cluster.
 import { create } from '@bufbuild/protobuf'
 import { BuildService } from '../gen/build_pb.js'
+import { ClusterService } from '../gen/cluster_pb.js'
 import { type Declaration, DeclarationSchema, FunctionService } from '../gen/function_pb.js'
 import type { CallOptions, Connection } from '../rpc/connection.js'
 import { PawlError } from '../rpc/error.js'
@@ -84,8 +85,11 @@ async function registerSteps(connection: Connection, steps: StepRegistration[], 
     return (await connection.call(FunctionService.method.registerSteps, request, options)).declarations
   } catch (error) {
     if (!(error instanceof PawlError)) throw error
-    if (error.code === 'unimplemented' && !steps.some(({ defaults }) => defaults)) return []
-    throw withLocation(error, 'register steps', steps)
+    if (error.code !== 'unimplemented' || steps.some(({ defaults }) => defaults)) {
+      throw withLocation(error, 'register steps', steps)
+    }
+    await connection.call(ClusterService.method.status, {}, options) // An old node answers, unlike a restarting proxy.
+    return []
   }
 }
 

@@ -18,11 +18,15 @@ import { type PackedCommand, packEvent, unpackCommand } from './packing.js'
 const closeMillis = 2000
 /** How long refused credentials are retried if they come from files. It covers the update of a Kubernetes secret. */
 const credentialMillis = 300_000
+/** How long a worker that has never been connected retries inconclusive errors. It covers the restart of a proxy. */
+const startMillis = 5000
 /** A stream that has lasted this long was accepted. A node sends no confirmation. */
 const acceptedMillis = 12_000
 
 const { config, claims } = workerData as ThreadData
-/** Another stream would fail with the same error. */
+/** These errors may come from a proxy, a single address or a temporary state of a node. */
+const inconclusiveCodes = /^(no_streams|tls|tls_required|foreign|invalid_argument|internal|exhausted)$/
+/** Only these errors of a stream can stop a worker, besides a refused credential. */
 const fatalCodes = new Set([
   ...['malformed', 'invalid_argument', 'unimplemented', 'wrong_cluster', 'cluster_replaced', 'tls', 'tls_required'],
   ...['no_streams', 'no_namespace', 'namespaces_unsupported'],
@@ -32,6 +36,8 @@ const warn = (message: string) => post([{ type: 'warning', message }])
 const connection = new Connection(config.settings, warn)
 const workStream = new WorkStream(config, post, new Claims(claims))
 let registered = false
+let wasConnected = config.wasConnected ?? false
+let inconclusiveAt: number | undefined
 let deniedAt: number | undefined
 let conflictAt: number | undefined
 
@@ -60,7 +66,7 @@ async function run(): Promise<void> {
     }
     if (workStream.drained.aborted) return
     const lasted = performance.now() - began
-    if (lasted > acceptedMillis) deniedAt = undefined
+    if (lasted > acceptedMillis) deniedAt = inconclusiveAt = undefined
     if (lasted > closeMillis) {
       backoff.reset()
       failingSince = performance.now()
@@ -88,6 +94,7 @@ async function serve(): Promise<PawlError | undefined> {
   let connected = false
   const receive = (message: WorkResponse) => {
     if (!connected) post([{ type: 'connection', connected: (connected = true) }])
+    wasConnected = true
     workStream.receive(message)
     if (message.goElsewhere) workStream.closeStream()
   }
@@ -107,17 +114,19 @@ async function serve(): Promise<PawlError | undefined> {
 /** Returns an error that another stream may not have, and throws any other. */
 function tolerate(error: unknown): PawlError {
   if (!(error instanceof PawlError)) throw error
-  if (/^(unauthenticated|permission_denied)$/.test(error.code)) {
+  const inconclusive = error.fromProxy || inconclusiveCodes.test(error.code)
+  const denied = /^(unauthenticated|permission_denied)$/.test(error.code)
+  if (denied && (connection.credentials.renewable || (inconclusive && wasConnected))) {
     deniedAt ??= performance.now()
-    if (!connection.credentials.renewable || performance.now() - deniedAt > credentialMillis) throw error
+    if (performance.now() - deniedAt > credentialMillis) throw error
     connection.credentials.reload()
   } else if (!registered && error.code === 'conflict' && !config.registration.build) {
     conflictAt ??= performance.now()
     if (performance.now() - conflictAt > enableMillis) throw error
-  } else if (!registered && !error.temporary) {
-    throw error
-  } else if (fatalCodes.has(error.code)) {
-    throw error
+  } else if (denied || fatalCodes.has(error.code) || (!registered && !error.temporary)) {
+    deniedAt = undefined
+    inconclusiveAt ??= performance.now()
+    if (!inconclusive || (!wasConnected && performance.now() - inconclusiveAt > startMillis)) throw error
   }
   return error
 }

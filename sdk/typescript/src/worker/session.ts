@@ -22,6 +22,8 @@ export class WorkerSession {
   readonly ready: Promise<void>
   /** The worker is registered, and a node has responded on the current stream. */
   connected = false
+  /** A node has responded on some stream of this session. */
+  wasConnected = false
   private readonly thread: Thread
   private markReady!: () => void
   private closed = false
@@ -41,8 +43,10 @@ export class WorkerSession {
         if (this.closed) return
         if (event.type === 'cluster') connection.cluster = event.id
         else if (event.type === 'ready') this.markReady()
-        else if (event.type === 'connection') this.connected = event.connected
-        else if (event.type === 'stopped') ended(event.error && new PawlError(event.error.code, event.error.message))
+        else if (event.type === 'connection') {
+          this.connected = event.connected
+          this.wasConnected ||= event.connected
+        } else if (event.type === 'stopped') ended(event.error && new PawlError(event.error.code, event.error.message))
         else this.dispatcher.handle(event)
       }
     })

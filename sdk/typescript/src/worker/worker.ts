@@ -179,6 +179,7 @@ export class Worker {
   /** Replaces the session, or completes a shutdown that has begun. It resolves when the old session is closed. */
   private restart(): Promise<void> {
     const closed = this.session.close()
+    this.config.wasConnected ||= this.session.wasConnected
     try {
       if (this.timers.length > 0) this.finish()
       else this.session = this.startSession()
