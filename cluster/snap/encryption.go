@@ -1,6 +1,7 @@
 package snap
 
 import (
+	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 
@@ -25,7 +26,7 @@ func (r *reader) decrypt(envelope []byte) (_ []byte, err error) {
 // readKeyIDs reads the data key of each file from its header.
 func (s *Store) readKeyIDs() error {
 	for _, f := range s.files {
-		r, err := s.openReader(f.id() + suffix)
+		r, err := s.openReader(f.id()+suffix, sha256.New())
 		if err == nil {
 			err = r.Close()
 		}

@@ -2,11 +2,9 @@ package snap
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash"
 	"hash/crc32"
 	"io"
 
@@ -26,7 +24,7 @@ type reader struct {
 	plaintext []byte       // of the last encrypted chunk
 
 	at     int64 // of the next byte to read
-	sum    hash.Hash
+	sum    fileSum
 	chunks uint32
 	raw    uint64
 	buf    []byte
@@ -35,8 +33,8 @@ type reader struct {
 }
 
 // openReader opens a file and reads its header.
-func (s *Store) openReader(name string) (*reader, error) {
-	r := &reader{store: s, name: s.path(name), sum: sha256.New()}
+func (s *Store) openReader(name string, sum fileSum) (*reader, error) {
+	r := &reader{store: s, name: s.path(name), sum: sum}
 	err := s.do(func() (err error) {
 		if r.file, err = s.fsys.Open(r.name, readOnly, 0); err != nil {
 			return err
@@ -185,8 +183,8 @@ func (r *reader) Read(p []byte) (int, error) {
 func (r *reader) Close() error { return r.file.Close() }
 
 // verify reads a whole file.
-func (s *Store) verify(name string) (h header, raw uint64, err error) {
-	r, err := s.openReader(name)
+func (s *Store) verify(name string, sum fileSum) (h header, raw uint64, err error) {
+	r, err := s.openReader(name, sum)
 	if err != nil {
 		return h, 0, err
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/zeebo/xxh3"
 
 	"github.com/pawlhq/pawl/cluster/datakey"
 	"github.com/pawlhq/pawl/cluster/disk"
@@ -31,6 +32,7 @@ type Sink struct {
 	at       int64
 	unsynced int64
 	sum      hash.Hash
+	fastSum  xxh3.Hasher // for readBackSum
 	chunks   uint32
 	raw      uint64
 	buf      []byte // of the stream, less than a chunk
@@ -112,6 +114,7 @@ func (k *Sink) flush() error {
 		k.buf = k.buf[:0]
 	}
 	k.sum.Write(k.out)
+	_, _ = k.fastSum.Write(k.out) // It cannot fail.
 	if k.err = k.put(k.out); k.err == nil {
 		k.pace()
 	}
@@ -183,7 +186,7 @@ func (k *Sink) finish() error {
 	if err := s.do(k.file.Evict); err != nil {
 		return err
 	}
-	if _, _, err := s.verify(k.temp); err != nil {
+	if _, _, err := s.verify(k.temp, &readBackSum{written: k.fastSum.Sum128(), sum: k.sum.Sum(nil)}); err != nil {
 		return err
 	}
 	return s.do(func() error {

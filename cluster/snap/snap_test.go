@@ -353,3 +353,11 @@ func TestFullDiskEndsTheNode(t *testing.T) {
 		t.Fatalf("list after the restart: %v", got)
 	}
 }
+
+func BenchmarkSnapshot(b *testing.B) {
+	s, content := open(b, disk.Mem(), testOptions), stream(1, 16<<20)
+	b.SetBytes(int64(len(content)))
+	for index := uint64(1); b.Loop(); index++ {
+		must(b, take(s, index, 1, content))
+	}
+}

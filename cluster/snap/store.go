@@ -3,6 +3,7 @@ package snap
 import (
 	"bytes"
 	"cmp"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -226,7 +227,7 @@ func (s *Store) stateOf(f *file) state {
 
 // check reads a snapshot and notes what it found.
 func (s *Store) check(f *file) error {
-	h, raw, err := s.verify(f.id() + suffix)
+	h, raw, err := s.verify(f.id()+suffix, sha256.New())
 	if err == nil {
 		err = s.checkOwner(f, h)
 	}
@@ -329,7 +330,7 @@ func (s *Store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 			return nil, nil, fmt.Errorf("open snapshot %s: %w", id, err)
 		}
 	}
-	r, err := s.openReader(f.id() + suffix)
+	r, err := s.openReader(f.id()+suffix, sha256.New())
 	if err != nil {
 		s.bad(f.term, f.index, err)
 		return nil, nil, fmt.Errorf("open snapshot %s: %w", id, err)
