@@ -210,7 +210,7 @@ func (r *bulkReport) advice(cause error) string {
 	if cli.FlagText(r.cmd, "request-id") != "" {
 		text += ", and use a new --request-id"
 	}
-	if errors.Is(cause, context.DeadlineExceeded) {
+	if errors.Is(cause, context.DeadlineExceeded) && !strings.Contains(cause.Error(), "--timeout") {
 		return text + ". A longer --timeout may help."
 	}
 	return text + "."
