@@ -613,7 +613,10 @@ class Sandbox:
         """Reports whether an earlier stall has already ended the execution. The later one must not fail the next test."""
         if self._closed or (further := self._further_stalls.get(stall)) is None:
             return False
-        info = self.client.execution(further[0]).info()
+        try:
+            info = self.client.execution(further[0]).info()
+        except NotFound:  # Skipped time has passed its retention period.
+            return True
         return info.status == "TERMINATED" and info.reason != further[1][:_MAX_REASON]
 
     def _on_stall(self, execution_id: str, reason: str) -> None:
