@@ -194,6 +194,7 @@ func TestLeaseReachesTheNodeOfItsWorkerWhole(t *testing.T) {
 	var l fsm.Leased
 	fill(reflect.ValueOf(&l).Elem(), new(int))
 	l.Told, l.Secrets, l.SecretNames = nil, nil, nil // filled in where the worker is, and nowhere else
+	l.Stalled = false                                // only the leader reads it
 	l.Schema.Source = nil
 	l.Key.First.Exec = l.Task.Exec
 	w := &wire.Writer{}

@@ -44,6 +44,7 @@ func TestLeaseKeepsEveryFieldThatThePeerSupports(t *testing.T) {
 func leaseOfVersion(version fsm.Version) (l fsm.Leased) {
 	fill(reflect.ValueOf(&l).Elem(), new(int))
 	l.Told, l.Secrets, l.SecretNames, l.Schema.Source = nil, nil, nil, nil // never sent
+	l.Stalled = false                                                      // only the leader reads it
 	l.Key.First.Exec = l.Task.Exec
 	if version < fsm.ForwardOnly {
 		l.Rules, l.FieldOrigins = 0, ""

@@ -17,7 +17,9 @@ import (
 // are order-0, order-1 and so on.
 func newIncident(t *testing.T, orders int) *stepBench {
 	b := newFunctionBench(t)
-	send := func(c command.Body) { b.apply(&command.Entry{Time: b.s.Now + 1, Commands: []*command.Command{{Body: c}}}) }
+	send := func(c command.Body) {
+		b.apply(&command.Entry{Time: b.s.Now + 1, Commands: []*command.Command{{Body: c}}})
+	}
 	send(registerDurable("w"))
 	for i := range orders {
 		send(&command.StartExecution{Name: "w", Key: fmt.Sprint("order-", i), Input: []byte(`{"follows":"order-5"}`)})

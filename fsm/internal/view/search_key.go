@@ -12,7 +12,7 @@ import (
 // executions that hold the key in any definition, and the archived ones. It returns false if there is none, if they do
 // not fit on one page, or if the query is no first page of a lookup.
 func (v View) SearchKey(q Query) (_ Page, found bool, _ error) {
-	key := strings.TrimSpace(q.Search)
+	key := strings.Trim(q.Search, " \t\r\n")
 	if key == "" || strings.Contains(key, "*") || q.After != "" || q.SearchIsConditions(false) {
 		return Page{}, false, nil
 	}
