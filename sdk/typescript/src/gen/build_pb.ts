@@ -178,7 +178,7 @@ export type Build = Message<"pawl.api.v1.Build"> & {
   missesOutsideCalls: boolean;
 
   /**
-   * The counts of stalled and parked executions are lower bounds, because there are too many to read.
+   * The counts of stalled and parked executions are lower bounds. Only nodes of older versions set it.
    *
    * @generated from field: bool stalls_truncated = 42;
    */

@@ -316,7 +316,7 @@ class FindExecutionResponse(_message.Message):
     def __init__(self, execution_id: _Optional[str] = ..., position: _Optional[str] = ...) -> None: ...
 
 class ListExecutionsRequest(_message.Message):
-    __slots__ = ("definition", "status", "correlation", "cursor", "limit", "read", "query", "text", "sort", "count", "tally", "search", "time_zone")
+    __slots__ = ("definition", "status", "correlation", "cursor", "limit", "read", "query", "text", "sort", "count", "tally", "search", "time_zone", "prefer_key")
     DEFINITION_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
     CORRELATION_FIELD_NUMBER: _ClassVar[int]
@@ -330,6 +330,7 @@ class ListExecutionsRequest(_message.Message):
     TALLY_FIELD_NUMBER: _ClassVar[int]
     SEARCH_FIELD_NUMBER: _ClassVar[int]
     TIME_ZONE_FIELD_NUMBER: _ClassVar[int]
+    PREFER_KEY_FIELD_NUMBER: _ClassVar[int]
     definition: str
     status: Execution.Status
     correlation: str
@@ -343,10 +344,11 @@ class ListExecutionsRequest(_message.Message):
     tally: bool
     search: str
     time_zone: str
-    def __init__(self, definition: _Optional[str] = ..., status: _Optional[_Union[Execution.Status, str]] = ..., correlation: _Optional[str] = ..., cursor: _Optional[str] = ..., limit: _Optional[int] = ..., read: _Optional[_Union[_common_pb2.Read, _Mapping]] = ..., query: _Optional[str] = ..., text: _Optional[str] = ..., sort: _Optional[str] = ..., count: bool = ..., tally: bool = ..., search: _Optional[str] = ..., time_zone: _Optional[str] = ...) -> None: ...
+    prefer_key: bool
+    def __init__(self, definition: _Optional[str] = ..., status: _Optional[_Union[Execution.Status, str]] = ..., correlation: _Optional[str] = ..., cursor: _Optional[str] = ..., limit: _Optional[int] = ..., read: _Optional[_Union[_common_pb2.Read, _Mapping]] = ..., query: _Optional[str] = ..., text: _Optional[str] = ..., sort: _Optional[str] = ..., count: bool = ..., tally: bool = ..., search: _Optional[str] = ..., time_zone: _Optional[str] = ..., prefer_key: bool = ...) -> None: ...
 
 class ListExecutionsResponse(_message.Message):
-    __slots__ = ("executions", "next", "total", "position", "partial", "statuses", "statuses_partial", "search_mode")
+    __slots__ = ("executions", "next", "total", "position", "partial", "statuses", "statuses_partial", "search_mode", "stalls")
     class StatusesEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -362,6 +364,7 @@ class ListExecutionsResponse(_message.Message):
     STATUSES_FIELD_NUMBER: _ClassVar[int]
     STATUSES_PARTIAL_FIELD_NUMBER: _ClassVar[int]
     SEARCH_MODE_FIELD_NUMBER: _ClassVar[int]
+    STALLS_FIELD_NUMBER: _ClassVar[int]
     executions: _containers.RepeatedCompositeFieldContainer[Execution]
     next: str
     total: int
@@ -370,7 +373,16 @@ class ListExecutionsResponse(_message.Message):
     statuses: _containers.ScalarMap[str, int]
     statuses_partial: bool
     search_mode: str
-    def __init__(self, executions: _Optional[_Iterable[_Union[Execution, _Mapping]]] = ..., next: _Optional[str] = ..., total: _Optional[int] = ..., position: _Optional[str] = ..., partial: bool = ..., statuses: _Optional[_Mapping[str, int]] = ..., statuses_partial: bool = ..., search_mode: _Optional[str] = ...) -> None: ...
+    stalls: _containers.RepeatedCompositeFieldContainer[StallCount]
+    def __init__(self, executions: _Optional[_Iterable[_Union[Execution, _Mapping]]] = ..., next: _Optional[str] = ..., total: _Optional[int] = ..., position: _Optional[str] = ..., partial: bool = ..., statuses: _Optional[_Mapping[str, int]] = ..., statuses_partial: bool = ..., search_mode: _Optional[str] = ..., stalls: _Optional[_Iterable[_Union[StallCount, _Mapping]]] = ...) -> None: ...
+
+class StallCount(_message.Message):
+    __slots__ = ("count", "oldest")
+    COUNT_FIELD_NUMBER: _ClassVar[int]
+    OLDEST_FIELD_NUMBER: _ClassVar[int]
+    count: int
+    oldest: Execution
+    def __init__(self, count: _Optional[int] = ..., oldest: _Optional[_Union[Execution, _Mapping]] = ...) -> None: ...
 
 class WaitExecutionRequest(_message.Message):
     __slots__ = ("execution_id", "timeout_millis", "at_least", "until_refs")

@@ -58,7 +58,7 @@ class StepClash(_message.Message):
     def __init__(self, queue: _Optional[str] = ..., workers: _Optional[_Iterable[str]] = ..., step_worker: _Optional[str] = ..., unrestricted_tasks: bool = ..., in_workflow: bool = ..., defaults_in_code: bool = ...) -> None: ...
 
 class Worker(_message.Message):
-    __slots__ = ("name", "node", "queues", "polls", "free", "leased", "rate", "seen", "blocked_millis", "blocked_queues", "overdue")
+    __slots__ = ("name", "node", "queues", "polls", "free", "leased", "rate", "seen", "blocked_millis", "blocked_queues", "overdue", "busiest_step", "busiest_step_slots")
     NAME_FIELD_NUMBER: _ClassVar[int]
     NODE_FIELD_NUMBER: _ClassVar[int]
     QUEUES_FIELD_NUMBER: _ClassVar[int]
@@ -70,6 +70,8 @@ class Worker(_message.Message):
     BLOCKED_MILLIS_FIELD_NUMBER: _ClassVar[int]
     BLOCKED_QUEUES_FIELD_NUMBER: _ClassVar[int]
     OVERDUE_FIELD_NUMBER: _ClassVar[int]
+    BUSIEST_STEP_FIELD_NUMBER: _ClassVar[int]
+    BUSIEST_STEP_SLOTS_FIELD_NUMBER: _ClassVar[int]
     name: str
     node: str
     queues: _containers.RepeatedScalarFieldContainer[str]
@@ -81,7 +83,9 @@ class Worker(_message.Message):
     blocked_millis: int
     blocked_queues: _containers.RepeatedScalarFieldContainer[str]
     overdue: int
-    def __init__(self, name: _Optional[str] = ..., node: _Optional[str] = ..., queues: _Optional[_Iterable[str]] = ..., polls: bool = ..., free: _Optional[int] = ..., leased: _Optional[int] = ..., rate: _Optional[float] = ..., seen: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., blocked_millis: _Optional[int] = ..., blocked_queues: _Optional[_Iterable[str]] = ..., overdue: _Optional[int] = ...) -> None: ...
+    busiest_step: str
+    busiest_step_slots: int
+    def __init__(self, name: _Optional[str] = ..., node: _Optional[str] = ..., queues: _Optional[_Iterable[str]] = ..., polls: bool = ..., free: _Optional[int] = ..., leased: _Optional[int] = ..., rate: _Optional[float] = ..., seen: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., blocked_millis: _Optional[int] = ..., blocked_queues: _Optional[_Iterable[str]] = ..., overdue: _Optional[int] = ..., busiest_step: _Optional[str] = ..., busiest_step_slots: _Optional[int] = ...) -> None: ...
 
 class WorkRequest(_message.Message):
     __slots__ = ("hello", "credit", "reports", "heartbeat")
