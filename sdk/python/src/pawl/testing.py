@@ -610,7 +610,7 @@ class Sandbox:
                 raise SandboxError(stall) from None
 
     def _is_late(self, stall: str) -> bool:
-        """Reports whether an earlier stall has already ended the execution. The later one must not fail the next test."""
+        """Reports whether an earlier stall has ended the execution. The later one must not fail the next test."""
         if self._closed or (further := self._further_stalls.get(stall)) is None:
             return False
         try:
