@@ -69,11 +69,16 @@ func TestPowerLossAfterATrimKeepsTheRemainingExecutions(t *testing.T) {
 	m := &model{rand: rand.New(rand.NewPCG(seed.Of(t), 4))}
 	o, faults := onFaultyDisk(t)
 	s := open(t, o)
-	for range 6 {
+	for len(s.files) < 3 { // Two files then expire completely, whatever the seed.
 		addAndSync(t, m, s, 20)
 	}
+	var cutoff types.Micros
+	for _, k := range m.kept {
+		cutoff = max(cutoff, k.LeftAt)
+	}
+	addAndSync(t, m, s, 40)
 	expired := func(definition string, _ types.Status, left types.Micros) bool {
-		return left < 1900 || definition == "orders-1"
+		return left <= cutoff || definition == "orders-1"
 	}
 	for trims := 0; ; trims++ {
 		freed, err := s.Trim(Retention{Expired: expired, At: s.Through()})
