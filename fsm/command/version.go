@@ -29,7 +29,7 @@ const (
 	Version17 // inline steps, rate limits by cost, MCP tools, and reruns with a given result
 	Version18 // the same rules for every repair: placeholders, input defaults and unknown effects
 	Version19 // corrected repairs of keyed children, selected compensations, and leases that return unstarted
-	Version20 // poll timeouts of returned tasks, invalid inputs that are newer than their declaration, and lanes for stalled retries
+	Version20 // poll timeouts of returned tasks, invalid inputs that are newer than their declaration, lanes for stalled retries, and shared stack traces
 
 	// Newest is the version that this program raises a cluster to.
 	Newest = Version20

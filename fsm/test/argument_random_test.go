@@ -16,6 +16,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/internal/apply"
 	"github.com/pawlhq/pawl/fsm/internal/function"
 	"github.com/pawlhq/pawl/fsm/internal/state"
+	"github.com/pawlhq/pawl/fsm/internal/stream"
 	"github.com/pawlhq/pawl/fsm/internal/view"
 	"github.com/pawlhq/pawl/fsm/store"
 	"github.com/pawlhq/pawl/fsm/types"
@@ -97,7 +98,7 @@ func (p *sharingPair) step() {
 		full, _ := view.Snapshot(p.a).Recall(p.past.kept[id])
 		shared, _ := view.Snapshot(p.shared.a).Recall(p.archived[id])
 		p.applyBoth(full, shared)
-		p.count("restore", function.ArgumentBytes(p.shared.a, id) > 0)
+		p.count("restore", stream.ArgumentBytes(p.shared.a, id) > 0)
 	}
 	body := p.body()
 	full := []*command.Command{{Body: body}}
@@ -162,7 +163,7 @@ func (p *sharingPair) applyBoth(full, shared []*command.Command) *command.Reject
 			p.t.Fatalf("index %d: the archived copies of %s differ in their content or search terms", p.index, k.Exec)
 		}
 		p.archived[k.Exec] = k
-		p.count("archive", function.ArgumentBytes(view.StateOf(a), k.Exec) > 0)
+		p.count("archive", stream.ArgumentBytes(view.StateOf(a), k.Exec) > 0)
 	}
 	return rej
 }

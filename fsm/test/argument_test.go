@@ -13,6 +13,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/internal/archive"
 	"github.com/pawlhq/pawl/fsm/internal/function"
 	"github.com/pawlhq/pawl/fsm/internal/state"
+	"github.com/pawlhq/pawl/fsm/internal/stream"
 	"github.com/pawlhq/pawl/fsm/internal/view"
 	"github.com/pawlhq/pawl/fsm/store"
 	"github.com/pawlhq/pawl/fsm/types"
@@ -40,7 +41,7 @@ func (f *functionRun) converse(turns int) (tasks []types.TaskID) {
 		f.finish(r, `{}`)
 		tasks = append(tasks, types.TaskID{Exec: f.id, Serial: r.ID})
 	}
-	if function.ArgumentBytes(f.a, f.id) == 0 {
+	if stream.ArgumentBytes(f.a, f.id) == 0 {
 		f.t.Fatal("got no shared arguments")
 	}
 	return tasks
@@ -178,7 +179,7 @@ func TestFragmentedInputIsStoredAgain(t *testing.T) {
 func TestCorruptSharedInputIsNeverReturned(t *testing.T) {
 	f := newFunctionRun(t)
 	task := f.converse(2)[1]
-	function.LastArgumentPage(f.a, f.id).Batches.Raw[0] ^= 1
+	stream.LastArgumentPage(f.a, f.id).Batches.Raw[0] ^= 1
 	defer func() {
 		if got := fmt.Sprint(recover()); !strings.Contains(got, "does not match its hash") {
 			t.Errorf("got %s, want a panic about the hash", got)
@@ -216,7 +217,7 @@ func TestDeltasNeedTheirStateVersion(t *testing.T) {
 }
 
 func TestBytesOfSharedArgumentsAreForEver(t *testing.T) {
-	f, input := store.Write(nil), function.SharedData(7, []state.ByteRange{{Offset: 300, Size: 5}, {Offset: 2, Size: 200}})
+	f, input := store.Write(nil), stream.SharedData(7, []state.ByteRange{{Offset: 300, Size: 5}, {Offset: 2, Size: 200}})
 	state.DataField(&f, 1, &input)
 	c := command.Call{Delta: &command.Delta{Base: "a", BaseHash: 1, Hash: 2, Edits: []command.Edit{{}, {Insert: 1, From: 2, Copy: 3}}, Literals: []byte("x")}}
 	f.Message(2, c.Fields)

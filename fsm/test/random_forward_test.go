@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/pawlhq/pawl/fsm/command"
+	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/expr"
 	"github.com/pawlhq/pawl/fsm/internal/dispatch"
 	"github.com/pawlhq/pawl/fsm/internal/state"
 	"github.com/pawlhq/pawl/fsm/internal/view"
@@ -61,6 +63,9 @@ func (c *chaos) useForwardRules(e *state.Execution, b *command.AdvanceFunction) 
 	for i := range b.Calls {
 		x := &b.Calls[i]
 		x.Strict, x.RaiseErrors = x.Kind.HasEffect(), x.Kind.HasEffect() && c.r.IntN(4) == 0
+		if x.Kind == def.CallStep && i%2 == 0 { // The attempts of the call then share their input.
+			x.Input = expr.SetKey(x.Input, "order", []byte(orderOf1KB))
+		}
 		if !command.IsStepKind(x.Kind) {
 			x.Location = fmt.Sprint("order.py:", i+1)
 		}
@@ -120,4 +125,12 @@ func (c *chaos) checkFinalHistories(ended map[types.ExecID]bool, keys map[types.
 			keys[call] = key
 		}
 	}
+}
+
+// forwardFailure returns an error with one of two stack traces for the task of a forward-only function, or else nil.
+func forwardFailure(s *state.State, t *state.Task) []byte {
+	if !s.ExecOf(t).ForwardOnly() {
+		return nil
+	}
+	return []byte(failureWithStack(fmt.Sprint("frame", t.Retry/3%2), int(t.Retry)))
 }

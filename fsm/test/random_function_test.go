@@ -193,7 +193,7 @@ func (c *chaos) advance() command.Body {
 	}
 	fn := leased[c.r.IntN(len(leased))]
 	if c.r.IntN(12) == 0 {
-		return &command.FailTask{Task: fn.ID, Lease: fn.Lease, Reason: "stalled", CodeMismatch: c.r.IntN(3) > 0}
+		return &command.FailTask{Task: fn.ID, Lease: fn.Lease, Reason: "stalled", Output: forwardFailure(c.a, fn), CodeMismatch: c.r.IntN(3) > 0}
 	}
 	e := c.a.ExecOf(fn)
 	b := &command.AdvanceFunction{Task: fn.ID, Lease: fn.Lease, Known: e.Function.Entries - uint32(c.r.IntN(10)/9)}
@@ -203,7 +203,7 @@ func (c *chaos) advance() command.Body {
 		case !e.IsCall(t):
 		case t.Local && t.Lease != 0 && c.r.IntN(3) == 0:
 			return [...]command.Body{&command.CompleteTask{Task: t.ID, Lease: t.Lease}, &command.FailTask{Task: t.ID, Lease: t.Lease, Terminal: c.r.IntN(2) == 0, CodeMismatch: c.r.IntN(3) == 0,
-				UnusableResult: c.a.Since(state.CallsCanBeParked) && t.ID.Serial%2 == 0}}[c.r.IntN(2)]
+				Output: forwardFailure(c.a, t), UnusableResult: c.a.Since(state.CallsCanBeParked) && t.ID.Serial%2 == 0}}[c.r.IntN(2)]
 		case t.Local && t.Lease != 0:
 			b.Done = &command.StepResult{Task: t.ID, Lease: t.Lease, Output: c.output()}
 		case c.r.IntN(15) == 0, b.Then == command.ThenContinue && t.Open():

@@ -1,8 +1,6 @@
 package flow
 
 import (
-	"slices"
-
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/internal/build"
@@ -131,7 +129,7 @@ func retryInPlace(s *state.State, r *state.Run, t *state.Task, n *def.Node, tt *
 	}
 	delay = max(delay, int64(state.MinStallBackoff/1000), dispatch.RequestedDelay(s, r.E, t))
 	t.SetProgress(t.Progress().Inherited())
-	t.SetStallError(state.RawData(slices.Clone(ErrorOf(t.Output))))
+	setStallError(s, t, t.Output)
 	t.Retry++
 	t.Scheduled, t.Start, t.Updated, t.End, t.Output = s.Now, 0, 0, 0, state.Data{}
 	t.Polls, t.Grants, t.DoneLease, t.DoneIndex, t.Unfenced, t.Returned = 0, 0, 0, 0, false, false

@@ -171,6 +171,7 @@ func mustParkCall(s *state.State, e *state.Execution, t *state.Task, n *def.Node
 func parkCall(s *state.State, r *state.Run, failed *state.Task) {
 	t, n := SuccessorOf(s, r, failed)
 	t.Reason = failed.Reason
+	shareWithRetry(s, r.E, t)
 	ListParkedCall(s, r, AddInactive(s, r, t, n, state.ParkedAttempt))
 }
 

@@ -138,6 +138,7 @@ func retryTask(s *state.State, r *state.Run, old *state.Task, n *def.Node, tt *d
 	dispatch.MarkEditedInput(s, t, old.RareState().Edit)
 	if r.E.Function != nil { // the arguments of a call are no template
 		t.Input, r.Given = old.Input, t.ID.Serial
+		shareWithRetry(s, r.E, t)
 	} else if r.E.IsCompensation(old) {
 		dispatch.SetGivenInput(s, r, t, n, old.Input)
 	} else if first, ok := s.Tasks.Get(types.TaskID{Exec: r.E.ID, Serial: old.RetriedOf}); ok && first.PassedOn {

@@ -1,8 +1,6 @@
 package flow
 
 import (
-	"slices"
-
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
@@ -94,7 +92,7 @@ func RequeueStalled(s *state.State, e *state.Execution, t *state.Task, p state.R
 	t.ChangeRare(func(r *state.RareState) { r.Stalls++ })
 	t.Status, t.Reason = types.TaskStatusScheduled, command.Truncate(p.Reason)
 	if s.Since(state.CodeErrorsAreDetailed) {
-		t.SetStallError(state.RawData(slices.Clone(ErrorOf(state.RawData(p.Output)))))
+		setStallError(s, t, state.RawData(p.Output))
 	}
 	t.Scheduled, t.Updated, t.Start = s.Now, s.Now, 0
 	t.Place, t.Ready, t.Callback = state.PlaceDelayed, s.Now+delay, int64(delay/1000)

@@ -2,15 +2,12 @@ package function
 
 import (
 	"bytes"
-	"encoding/binary"
-	"math"
 	"slices"
 
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/internal/state"
 	"github.com/pawlhq/pawl/fsm/internal/stream"
 	"github.com/pawlhq/pawl/fsm/store"
-	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // A function often passes a growing value, such as a conversation, to the same step many times. The proposing node
@@ -78,13 +75,6 @@ func admitDelta(s *state.State, e *state.Execution, d *command.Delta) *command.R
 	return nil
 }
 
-// Each execution has an append-only byte sequence for shared arguments. A shared input is a list of ranges in that
-// sequence, so no task depends on another, and a rerun may delete any of them. The sequence is deleted when the
-// execution has no task left.
-//
-// The sequence is stored in the table of stream pages, under the cursors from state.FirstArgumentPage. Its pages are
-// therefore spilled, archived, restored and deleted like those of a stream.
-
 // MaxRanges limits the ranges of one input. An input that needs more is stored again, as one range.
 const MaxRanges = 1024
 
@@ -98,32 +88,20 @@ func appendRange(list []state.ByteRange, r state.ByteRange) []state.ByteRange {
 	return list
 }
 
-// SharedData encodes a shared input. Each offset is relative to the end of the previous range.
-func SharedData(hash uint64, ranges []state.ByteRange) state.Data {
-	d, end := state.Data{Kind: state.DataShared, Sum: hash, Raw: binary.BigEndian.AppendUint64(nil, hash)}, uint64(0)
-	for _, r := range ranges {
-		d.Raw = binary.AppendUvarint(binary.AppendVarint(d.Raw, int64(r.Offset-end)), r.Size)
-		d.Of, end = d.Of+uint32(r.Size), r.Offset+r.Size
-	}
-	return d
-}
-
 // storeDelta stores the new bytes of an admitted delta, and returns its result as a shared input.
 func storeDelta(s *state.State, e *state.Execution, d *command.Delta) state.Data {
 	base, _ := s.LatestOf(e, d.Base)
-	end := ArgumentBytes(s, e.ID)
 	if base.Input.Kind == state.DataShared {
-		if ranges := translateDelta(d, slices.Collect(base.Input.Ranges), end); ranges != nil {
-			appendArguments(s, e.ID, end, d.Literals)
-			return SharedData(d.Hash, ranges)
+		if ranges := translateDelta(d, slices.Collect(base.Input.Ranges), stream.ArgumentBytes(s, e.ID)); ranges != nil {
+			stream.AppendArguments(s, e.ID, d.Literals)
+			return stream.SharedData(d.Hash, ranges)
 		}
 	}
 	input := d.Patch(s.FullInput(e.ID, base.Input).Given())
 	if store.HashPayload(input) != d.Hash {
 		panic("fsm: the result of a delta has the wrong hash")
 	}
-	appendArguments(s, e.ID, end, input)
-	return SharedData(d.Hash, []state.ByteRange{{Offset: end, Size: uint64(len(input))}})
+	return stream.SharedData(d.Hash, []state.ByteRange{stream.AppendArguments(s, e.ID, input)})
 }
 
 // translateDelta returns the ranges of the delta's result, given those of its base and the offset of its literals. It
@@ -148,49 +126,4 @@ func translateDelta(d *command.Delta, base []state.ByteRange, literals uint64) (
 		}
 	}
 	return result
-}
-
-// LastArgumentPage returns nil if the execution has no shared arguments.
-func LastArgumentPage(s *state.State, id types.ExecID) *state.StreamPage {
-	if stream.HasPagesBetween(s, id, state.FirstArgumentPage, math.MaxUint64) {
-		for _, p := range s.Pages.Before(state.PageKey{Exec: id, Cursor: math.MaxUint64}) {
-			return p
-		}
-	}
-	return nil
-}
-
-// ArgumentBytes returns the stored size of the shared arguments of an execution.
-func ArgumentBytes(s *state.State, id types.ExecID) uint64 {
-	if p := LastArgumentPage(s, id); p != nil {
-		return (p.Cursor-state.FirstArgumentPage)*state.ArgumentPageBytes + uint64(p.Batches.Size())
-	}
-	return 0
-}
-
-// appendArguments adds bytes to shared arguments whose size is end.
-func appendArguments(s *state.State, id types.ExecID, end uint64, b []byte) {
-	for len(b) > 0 {
-		p, ok := s.Pages.Get(state.ArgumentPageKey(id, end))
-		if ok {
-			p = s.Pages.Mut(p)
-		} else {
-			p = s.Pages.Insert(&state.StreamPage{PageKey: state.ArgumentPageKey(id, end)})
-		}
-		n := min(len(b), state.ArgumentPageBytes-p.Batches.Size())
-		p.Batches = state.RawData(slices.Concat(p.Batches.Given(), b[:n]))
-		b, end = b[n:], end+uint64(n)
-	}
-}
-
-// DeleteArguments deletes the shared arguments of an execution without tasks, within the work budget. It reports
-// whether some may be left. It starts at the end, so that the remaining pages have no gap.
-func DeleteArguments(s *state.State, e *state.Execution) (more bool) {
-	for p := LastArgumentPage(s, e.ID); p != nil && s.HasNoTasks(e); p = LastArgumentPage(s, e.ID) {
-		s.Pages.Remove(p)
-		if s.Spend(1); s.Scratch.Steps <= 0 {
-			return true
-		}
-	}
-	return false
 }

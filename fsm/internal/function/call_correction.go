@@ -43,7 +43,7 @@ func applyCorrections(s *state.State, e *state.Execution, c *command.Call) (_ *c
 	}
 	changed, original := *c, s.NewestAttempt(e, f)
 	if inherits = c.HasStepKey() && c.Delta == nil && !c.Inline; inherits {
-		changed.Input, changed.Local = original.Input.Given(), false // A local step would use the worker's own arguments.
+		changed.Input, changed.Local = s.FullInput(e.ID, original.Input).Given(), false // A local step would use the worker's own arguments.
 	} else {
 		changed.MayRepeat = original.Ref
 	}

@@ -232,7 +232,7 @@ func failParkedCall(s *state.State, r *state.Run, t *state.Task) {
 	if failed.ParkingRole() == state.UnusableResult { // noteResult then lists the call as unconfirmed
 		status = types.TaskStatusFailedTerminal
 	}
-	endParkedCall(s, r, t, status, state.RawData(failed.Output.Given()), failed.Reason)
+	endParkedCall(s, r, t, status, state.RawData(s.FullOutput(failed).Given()), failed.Reason)
 }
 
 func endParkedCall(s *state.State, r *state.Run, t *state.Task, status types.TaskStatus, output state.Data, reason string) {

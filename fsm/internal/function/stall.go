@@ -40,11 +40,11 @@ func StallError(s *state.State, e *state.Execution) []byte {
 
 // TaskError returns the error object that belongs to the reason of an open attempt, or {}.
 func TaskError(s *state.State, t *state.Task) []byte {
-	if object := t.Progress().StallError.Given(); object != nil {
+	if object := s.FullStallError(t); object != nil {
 		return object
 	}
 	if failed, ok := s.Tasks.Get(types.TaskID{Exec: t.ID.Exec, Serial: t.RetriedOf}); ok && failed.Reason == t.Reason {
-		return flow.ErrorOf(failed.Output)
+		return flow.ErrorOf(s.FullOutput(failed))
 	}
 	return []byte(state.EmptyObject)
 }

@@ -16,7 +16,7 @@ func Masked(s *state.State, e *state.Execution, payload []byte) state.MaskedJSON
 // exportedOutput returns the output of a task for another execution, such as a failure workflow.
 func exportedOutput(s *state.State, e *state.Execution, t *state.Task) state.Data {
 	if e.Method == nil || t.Ref != def.EntityRef {
-		return t.Output
+		return s.FullOutput(t)
 	}
 	return state.RawData(state.MaskedBy(t.Output.Bytes(), s.MaskedFields(e)))
 }

@@ -177,7 +177,7 @@ func (x *TaskSubject) fact(f search.Field) search.Value {
 	case search.Input:
 		return x.document(x.S.FullInput(x.E.ID, t.Input))
 	case search.Output:
-		return x.document(t.Output)
+		return x.document(x.S.FullOutput(t))
 	case search.Domain:
 		if q, ok := x.S.Queues.Get(t.Queue); ok {
 			if domain, _, has := strings.Cut(string(q.Name), ":"); has {
@@ -199,7 +199,7 @@ func (x *TaskSubject) document(d state.Data) search.Value {
 
 // Size includes an estimate for outputs that are assembled from other tasks when they are read.
 func (x *TaskSubject) Size() int {
-	n := x.T.Input.FullSize() + x.T.Output.Size()
+	n := x.T.Input.FullSize() + x.T.Output.Size() + x.T.Progress().Stack.FullSize()
 	if x.T.Output.Kind > state.DataRaw {
 		n += search.SizeUnit * x.S.RecordCount(x.E)
 	}

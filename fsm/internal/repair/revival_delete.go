@@ -37,7 +37,7 @@ func deleteHidden(s *state.State, e *state.Execution) (more bool) {
 		}
 		flow.RemoveTask(s, e, t)
 	}
-	if e.HideTo = to; more || function.DeleteArguments(s, e) {
+	if e.HideTo = to; more || stream.DeleteArguments(s, e) {
 		return true
 	}
 	e.HideFrom, e.HideTo = 0, 0

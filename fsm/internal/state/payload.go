@@ -31,8 +31,8 @@ const (
 	DataJoin // {member: output} of the JOIN record of
 	DataLoop // {iteration, "1": {…}, …} of the DO_WHILE record of
 	DataTask // the output of the record of
-	// DataShared is the input of a call as ranges of shared arguments. of and sum describe the full input, which only
-	// State.FullInput returns.
+	// DataShared is the input of a call, or a stack trace, as ranges of shared arguments. Of and Sum describe the full
+	// payload, which only State.FullInput returns.
 	DataShared
 )
 

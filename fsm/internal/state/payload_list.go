@@ -122,7 +122,7 @@ func (e *Execution) Payloads(access PayloadAccess) PayloadList {
 	return list
 }
 
-// Payloads lists the task's input, output, loop items, checkpoint and stall error.
+// Payloads lists the task's input, output, loop items, checkpoint, stall error and shared stack trace.
 func (t *Task) Payloads(access PayloadAccess) PayloadList {
 	list := PayloadList{{&t.Input, allUses}, {&t.Output, allUses}}
 	if t.Rare != nil && t.Rare.Items != nil {
@@ -133,6 +133,7 @@ func (t *Task) Payloads(access PayloadAccess) PayloadList {
 		p := nested(access, &nested(access, &t.Rare).progress)
 		list[3] = PayloadField{&p.Checkpoint, CanSpill | InProgressSize}
 		list[4] = PayloadField{&p.StallError, CanSpill | InProgressSize}
+		list[5] = PayloadField{&p.Stack, InProgressSize}
 	}
 	return list
 }

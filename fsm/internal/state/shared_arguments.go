@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/pawlhq/pawl/fsm/command"
+	"github.com/pawlhq/pawl/fsm/expr"
 	"github.com/pawlhq/pawl/fsm/store"
 	"github.com/pawlhq/pawl/fsm/types"
 )
@@ -15,6 +16,31 @@ func (s *State) FullInput(id types.ExecID, d Data) Data {
 		return d
 	}
 	return Data{Kind: DataRaw, Sum: d.Sum, Raw: s.argumentsOf(id).MustRead(nil, d)}
+}
+
+// FullOutput returns the output of a task, including a stack trace that it shares with other attempts.
+func (s *State) FullOutput(t *Task) Data {
+	if !t.Retried || t.Progress().Stack.Kind == DataNone {
+		return t.Output
+	}
+	output := t.Output.Bytes()
+	if object, ok := expr.Get(output, "error"); ok {
+		return RawData(expr.SetKey(output, "error", s.withStack(t, object)))
+	}
+	return t.Output
+}
+
+// FullStallError returns the stall error of an open attempt, including a shared stack trace, or nil.
+func (s *State) FullStallError(t *Task) []byte {
+	p := t.Progress()
+	if p.StallError.Kind == DataNone || p.Stack.Kind == DataNone {
+		return p.StallError.Given()
+	}
+	return s.withStack(t, p.StallError.Given())
+}
+
+func (s *State) withStack(t *Task, object []byte) []byte {
+	return expr.SetKey(object, "stack", s.FullInput(t.ID.Exec, t.Progress().Stack).Given())
 }
 
 const (

@@ -15,6 +15,9 @@ type Progress struct {
 	Leased types.Millis
 	// StallError describes the stall that last requeued this attempt.
 	StallError Data
+	// Stack is a shared payload with the stack trace that was removed from StallError, or from the output of a retried
+	// attempt. State.FullStallError and State.FullOutput insert it again.
+	Stack Data
 }
 
 func (p *Progress) fields(f *store.Codec) {
@@ -23,6 +26,7 @@ func (p *Progress) fields(f *store.Codec) {
 	store.Num(f, 3, &p.Number)
 	store.Signed(f, 4, &p.Leased)
 	DataField(f, 5, &p.StallError)
+	DataField(f, 6, &p.Stack)
 }
 
 func (t *Task) progressFields(f *store.Codec) {
@@ -48,7 +52,7 @@ func (t *Task) Progress() Progress {
 // SetProgress replaces the progress of a task that the caller may change. It does not allocate for a task without any.
 func (t *Task) SetProgress(p Progress) {
 	switch {
-	case p.Reported != 0 || p.Leased != 0 || p.StallError.Kind != DataNone:
+	case p.Reported != 0 || p.Leased != 0 || p.StallError.Kind != DataNone || p.Stack.Kind != DataNone:
 		stored := p
 		t.ChangeRare(func(r *RareState) { r.progress = &stored })
 	case t.HasProgress():
@@ -93,7 +97,7 @@ func (s *State) ClearStall(t *Task) {
 		s.UnlistStall(t)
 		t = s.Tasks.Mut(t)
 		t.ChangeRare(func(r *RareState) { r.Stalls = 0 })
-		t.SetStallError(Data{})
+		t.SetStallError(Data{}, Data{})
 	}
 }
 
@@ -121,10 +125,10 @@ func (s *State) StalledTask(e *Execution) (*Task, bool) {
 	return nil, false
 }
 
-// SetStallError replaces the stall error of a task that the caller may change.
-func (t *Task) SetStallError(d Data) {
+// SetStallError replaces the stall error and the shared stack trace of a task that the caller may change.
+func (t *Task) SetStallError(object, stack Data) {
 	p := t.Progress()
-	p.StallError = d
+	p.StallError, p.Stack = object, stack
 	t.SetProgress(p)
 }
 

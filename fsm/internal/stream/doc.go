@@ -4,6 +4,8 @@
 // chunks of each current lease, so a repeated request adds nothing. A node buffers nothing for a reader: an event wakes
 // the reader, which continues from its cursor in a View. Streams and logs delete their oldest data at a size limit.
 //
+// The same table of pages holds the shared arguments of an execution; see AppendArguments.
+//
 // Each new leader proposes its tracing settings. The state machine decides the sampling and derives the ids of spans,
 // so every node produces the same spans.
 //

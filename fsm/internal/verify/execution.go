@@ -28,7 +28,7 @@ func verifyExecution(s *state.State, e *state.Execution) error {
 		if s.Hides(e, id.Serial) {
 			continue
 		}
-		if err := cmp.Or(verifyTask(s, e, t, &c), verifySharedInput(s, t)); err != nil {
+		if err := cmp.Or(verifyTask(s, e, t, &c), verifySharedPayloads(s, t)); err != nil {
 			return state.InvariantError(name, err.Error())
 		}
 		if prior != nil && (t.Seq <= prior.Seq || t.ID.Serial <= prior.ID.Serial) {

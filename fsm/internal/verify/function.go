@@ -8,6 +8,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/internal/flow"
 	"github.com/pawlhq/pawl/fsm/internal/function"
 	"github.com/pawlhq/pawl/fsm/internal/state"
+	"github.com/pawlhq/pawl/fsm/internal/stream"
 	"github.com/pawlhq/pawl/fsm/types"
 )
 
@@ -191,20 +192,22 @@ func verifyInactive(s *state.State, e *state.Execution, t *state.Task) error {
 	return nil
 }
 
-// verifySharedInput checks that the ranges of a shared input exist. Readers check the hash. Doing so here would
-// take quadratic time.
-func verifySharedInput(s *state.State, t *state.Task) error {
-	if t.Input.Kind != state.DataShared {
-		return nil
-	}
-	end, size := function.ArgumentBytes(s, t.ID.Exec), uint64(0)
-	for r := range t.Input.Ranges {
-		if r.Offset <= end && r.Size <= end-r.Offset {
-			size += r.Size
+// verifySharedPayloads checks that the ranges of a shared input and of a shared stack trace exist. Readers check the
+// hash. Doing so here would take quadratic time.
+func verifySharedPayloads(s *state.State, t *state.Task) error {
+	for _, d := range [...]state.Data{t.Input, t.Progress().Stack} {
+		if d.Kind != state.DataShared {
+			continue
 		}
-	}
-	if size != uint64(t.Input.Of) {
-		return state.InvariantError("task ", t.ID.String(), ": a part of its shared input is missing")
+		end, size := stream.ArgumentBytes(s, t.ID.Exec), uint64(0)
+		for r := range d.Ranges {
+			if r.Offset <= end && r.Size <= end-r.Offset {
+				size += r.Size
+			}
+		}
+		if size != uint64(d.Of) {
+			return state.InvariantError("task ", t.ID.String(), ": a part of its shared input or stack trace is missing")
+		}
 	}
 	return nil
 }

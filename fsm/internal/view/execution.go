@@ -78,7 +78,7 @@ func (v View) ExecutionSize(id types.ExecID, withTasks bool) int {
 	n := recordBytes + len(StateOf(v).PlanOf(e).Source) + e.Input.Size() + e.Variables.Size() + v.outputSize(e, e.Output)
 	if withTasks {
 		for t := range StateOf(v).RecordsOf(e, 0) {
-			n += recordBytes + t.Input.FullSize() + t.Output.Size()
+			n += recordBytes + t.Input.FullSize() + t.Output.Size() + t.Progress().Stack.FullSize()
 		}
 	}
 	return n
@@ -90,7 +90,7 @@ func (v View) TaskSize(id types.TaskID) int {
 	if !ok {
 		return 0
 	}
-	return recordBytes + t.Input.FullSize() + v.outputSize(StateOf(v).ExecOf(t), t.Output)
+	return recordBytes + t.Input.FullSize() + t.Progress().Stack.FullSize() + v.outputSize(StateOf(v).ExecOf(t), t.Output)
 }
 
 // outputSize estimates an output, which may be assembled from the outputs of tasks when it is read.

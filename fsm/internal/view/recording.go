@@ -110,7 +110,7 @@ func (r *Recording) Attempts() iter.Seq[RecordingAttempt] {
 			case e.Function == nil:
 				a.Input, a.Output = r.payload(render.TaskInput(s, e, t)), r.payload(render.Payload(s, e, t.Output))
 			case t.Retried:
-				a.Output = r.payload(t.Output.Given())
+				a.Output = r.payload(s.FullOutput(t).Given())
 			case e.IsFunctionTask(t) && t.Status == types.TaskStatusCompleted && !bytes.Equal(t.Output.Bytes(), r.Output.raw): // as with outputParameters
 				a.Output = r.redacted(t.Output.Bytes())
 			}

@@ -51,7 +51,7 @@ func (v View) SearchTasks(q Query) (TaskPage, error) {
 		t := StateOf(v).TaskAt(e, at.Serial)
 		found := TaskHit{TaskInfo: render.TaskSummary(StateOf(v), e, t), Definition: StateOf(v).PlanOf(e).Name, Correlation: e.Corr, Priority: int32(e.Priority)}
 		if q.Payloads {
-			found.Input, found.Output = render.Masked(StateOf(v), e, render.TaskInput(StateOf(v), e, t)), render.Masked(StateOf(v), e, render.Payload(StateOf(v), e, t.Output))
+			found.Input, found.Output = render.Masked(StateOf(v), e, render.TaskInput(StateOf(v), e, t)), render.Masked(StateOf(v), e, render.Payload(StateOf(v), e, StateOf(v).FullOutput(t)))
 		}
 		page.Items = append(page.Items, found)
 	}

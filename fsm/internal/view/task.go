@@ -42,7 +42,7 @@ func (v View) Tasks(id types.ExecID, from uint32) iter.Seq[render.TaskInfo] {
 
 func (v View) info(e *state.Execution, t *state.Task) render.TaskInfo {
 	i := render.TaskSummary(StateOf(v), e, t)
-	i.Input, i.Output = render.Masked(StateOf(v), e, render.TaskInput(StateOf(v), e, t)), render.Masked(StateOf(v), e, render.Payload(StateOf(v), e, t.Output))
+	i.Input, i.Output = render.Masked(StateOf(v), e, render.TaskInput(StateOf(v), e, t)), render.Masked(StateOf(v), e, render.Payload(StateOf(v), e, StateOf(v).FullOutput(t)))
 	if checkpoint := t.Progress().Checkpoint.Given(); checkpoint != nil {
 		i.Checkpoint = render.Masked(StateOf(v), e, checkpoint)
 	}
