@@ -72,3 +72,21 @@ func TestBenchMeasuresPolicies(t *testing.T) {
 		}
 	}
 }
+
+func TestBenchRunsAnIncident(t *testing.T) {
+	for _, args := range [][]string{{"--orders", "10,1"}, {"--functions"}, {"--policies"}} {
+		if r := runPawl(t, nil, "", append([]string{"bench", "--incident"}, args...)...); r.code != cli.ExitUsage || !strings.Contains(r.errs, args[0]) {
+			t.Errorf("%v: got %+v, want a usage error that names the flag", args, r)
+		}
+	}
+	seed.SkipIfShort(t)
+	got := runWithin(t, 5*time.Minute, nil, "", "bench", "--incident", "--brief", "-o", "json", "--orders", "200")
+	var f load.Figures
+	if err := json.Unmarshal([]byte(got.out), &f); err != nil || len(f.Incidents) != 1 {
+		t.Fatalf("%v: %+v", err, got)
+	}
+	x := f.Incidents[0]
+	if x.Retry.Executions != 200 || x.Refunded < 100 || x.Shipped+x.Refunded != 200 || x.FailoverMillis <= 0 || len(x.Views) != 5 {
+		t.Errorf("got\n%swant 200 retried orders, of which half are refunded, a failover and five views", run.BenchReport(&f))
+	}
+}

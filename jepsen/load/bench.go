@@ -43,6 +43,8 @@ type Bench struct {
 	Functions bool
 	// Policies, if set, measures policies instead of the other workloads.
 	Policies *PolicySizes
+	// Incidents, if set, measures a provider's outage with each number of orders instead of the other workloads.
+	Incidents []int
 	// Brief shortens the loads, the long function and the wait for stable memory. It tests the benchmark
 	// itself, and its results are meaningless.
 	Brief bool
@@ -136,6 +138,9 @@ func (b *Bench) parts() []part {
 	}
 	if b.Policies != nil {
 		return []part{b.policies}
+	}
+	if b.Incidents != nil {
+		return []part{b.incidents}
 	}
 	loads := map[string][]part{
 		"":       {b.native, b.doors, b.shapes, b.overloadSDK, b.overloadREST, b.timers},

@@ -32,6 +32,8 @@ type Figures struct {
 	Functions *Functions `json:"functions,omitempty"`
 	// Policies is set only by a benchmark of policies.
 	Policies *Policies `json:"policies,omitempty"`
+	// Incidents is set only by a benchmark of an outage.
+	Incidents []Incident `json:"incidents,omitempty"`
 	// AtRest is missing when no waiting executions were asked for.
 	AtRest *AtRest `json:"at_rest,omitempty"`
 }

@@ -23,6 +23,13 @@ func (b *Bench) gaps(ctx context.Context, out *Figures) error {
 		return nil
 	}
 	fmt.Fprintf(b.Talk, "killing %d leaders\n", b.Kills)
+	gaps, err := b.killLeaders(ctx, b.Kills)
+	out.Kills, out.GapP50, out.GapMax = len(gaps), quantile(gaps, 0.5), quantile(gaps, 1)
+	return err
+}
+
+// killLeaders kills and restarts the leader several times, and returns the sorted failover times.
+func (b *Bench) killLeaders(ctx context.Context, kills int) ([]time.Duration, error) {
 	writing, stop := context.WithCancel(ctx)
 	defer stop()
 	acks := make(chan ack, 1024)
@@ -32,7 +39,7 @@ func (b *Bench) gaps(ctx context.Context, out *Figures) error {
 	}
 	var gaps []time.Duration
 	var err error
-	for k := 0; k < b.Kills && err == nil; k++ {
+	for k := 0; k < kills && err == nil; k++ {
 		var gap time.Duration
 		if gap, err = b.gap(ctx, acks); err == nil {
 			gaps = append(gaps, gap)
@@ -44,8 +51,7 @@ func (b *Bench) gaps(ctx context.Context, out *Figures) error {
 	for range acks { // so that nobody waits to tell one
 	}
 	slices.Sort(gaps)
-	out.Kills, out.GapP50, out.GapMax = len(gaps), quantile(gaps, 0.5), quantile(gaps, 1)
-	return err
+	return gaps, err
 }
 
 // ack is one acknowledged start.

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -53,6 +54,20 @@ func cpuOf(pid int) time.Duration {
 	user, _ := strconv.ParseInt(fields[11], 10, 64)
 	system, _ := strconv.ParseInt(fields[12], 10, 64)
 	return time.Duration(user+system) * clockTick
+}
+
+// exactNodesCPU returns the CPU time of the nodes' live threads. Unlike cpuOf, it is not rounded to clock ticks.
+func (b *Bench) exactNodesCPU() (sum time.Duration) {
+	for _, p := range b.Fleet.Nodes {
+		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", p.PID())) // The pattern is valid.
+		for _, path := range threads {
+			stat, _ := os.ReadFile(path) // A thread that has exited counts as 0.
+			running, _, _ := strings.Cut(string(stat), " ")
+			nanos, _ := strconv.ParseInt(running, 10, 64)
+			sum += time.Duration(nanos)
+		}
+	}
+	return sum
 }
 
 func residentOf(pid int) int64 {

@@ -121,6 +121,11 @@ func (b *Bench) starts(ctx context.Context, n int) (float64, error) {
 
 // handOver starts executions and waits until all have begun.
 func (b *Bench) handOver(ctx context.Context, n int, name string, input []byte) error {
+	return b.handOverEach(ctx, n, name, func(int) []byte { return input })
+}
+
+// handOverEach is like handOver, with a separate input for each execution.
+func (b *Bench) handOverEach(ctx context.Context, n int, name string, input func(i int) []byte) error {
 	s, err := b.client.Session(ctx)
 	if err != nil {
 		return err
@@ -134,7 +139,7 @@ func (b *Bench) handOver(ctx context.Context, n int, name string, input []byte) 
 		}
 		if err == nil {
 			var p *pawl.Pending
-			p, err = s.HandOver(ctx, name, 0, input)
+			p, err = s.HandOver(ctx, name, 0, input(i))
 			under = append(under, p)
 		}
 	}

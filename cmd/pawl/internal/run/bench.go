@@ -18,7 +18,8 @@ type benchFlags struct {
 	nodes, seconds, kills, waiting, ended, timers, size int
 	soak                                                time.Duration
 	flood                                               bool
-	secure, functions, policies, brief                  bool
+	secure, functions, policies, incident, brief        bool
+	orders                                              []int
 	policySizes                                         load.PolicySizes
 	profile, profiles, only                             string
 }
@@ -54,6 +55,7 @@ an idle machine.`,
 	c.Flags().BoolVar(&f.secure, "secure", false, "use TLS, tokens, a restricted worker and encryption at rest")
 	c.Flags().BoolVar(&f.functions, "functions", false, "compare classic and forward-only functions with JSON workflows instead; --waiting sets the number of suspended functions")
 	addPolicyBenchFlags(c, &f)
+	addIncidentBenchFlags(c, &f)
 	c.Flags().StringVar(&f.profile, "profile", "fast", "Raft timing profile: lan, fast or wan")
 	c.Flags().StringVar(&f.profiles, "profiles", "", "directory for the CPU profiles of the nodes")
 	c.Flags().BoolVar(&f.brief, "brief", false, "shorten the workloads, to test the benchmark itself")
@@ -76,6 +78,10 @@ func runBench(cmd *cobra.Command, g *cli.Globals, f benchFlags) error {
 	if err != nil {
 		return err
 	}
+	incidents, err := f.incidentBench()
+	if err != nil {
+		return err
+	}
 	dir, err := os.MkdirTemp("", "pawl-bench-")
 	if err != nil {
 		return err
@@ -92,7 +98,7 @@ func runBench(cmd *cobra.Command, g *cli.Globals, f benchFlags) error {
 	b := &load.Bench{
 		Fleet: servers, Worker: []string{"bench", "worker"}, Talk: cmd.ErrOrStderr(),
 		Seconds: f.seconds, Only: f.only, Kills: f.kills, Waiting: f.waiting, Timers: f.timers, Flood: f.flood, Profiles: f.profiles,
-		Size: f.size, Ended: f.ended, Soak: f.soak, Functions: f.functions, Policies: policies, Brief: f.brief,
+		Size: f.size, Ended: f.ended, Soak: f.soak, Functions: f.functions, Policies: policies, Incidents: incidents, Brief: f.brief,
 	}
 	if f.functions {
 		b.Worker = append(b.Worker, "--functions")
@@ -122,6 +128,9 @@ func BenchReport(f *load.Figures) string {
 	}
 	if f.Policies != nil {
 		writePolicyResults(&b, f.Policies)
+	}
+	if len(f.Incidents) > 0 {
+		writeIncidents(&b, f.Incidents)
 	}
 	m := f.Machine
 	fmt.Fprintf(&b, "machine baseline: fsync %.3f ms, round trip %.3f ms, decoding 1,000 payloads %.2f ms\n", m.Sync, m.Trip, m.JSON)
