@@ -85,6 +85,8 @@ type Error struct {
 	Definite bool
 	// Plan is set if a repair was rejected only because this plan was not confirmed; see WithConfirmation.
 	Plan *RepairPlan
+	// Advice has the CLI commands that Message recommends for a forward-only function or a build.
+	Advice []*apiv1.Advice
 
 	cause error
 }
@@ -209,7 +211,7 @@ func fromDetail(d *apiv1.ErrorDetail, cause error) *Error {
 		Code: d.Code, Message: d.Message, Field: d.Field,
 		ExecutionID: d.ExecutionId, TaskID: d.TaskId,
 		RetryAfter: time.Duration(d.RetryAfterMillis) * time.Millisecond,
-		Definite:   d.Definite, Plan: d.Plan, cause: cause,
+		Definite:   d.Definite, Plan: d.Plan, Advice: d.Advice, cause: cause,
 	}
 	for _, p := range d.Problems {
 		e.Problems = append(e.Problems, Problem{Path: p.Path, Message: p.Message})

@@ -46,8 +46,8 @@ func ResolveNotHappened() Resolution {
 // ResolveNewWork runs a waiting call although an equal call of an earlier round has had its effect.
 func ResolveNewWork() Resolution { return Resolution{action: apiv1.ResolveCallRequest_NEW_WORK} }
 
-// Resolve applies a decision to one call of a forward-only execution. call is a reference name or a task id. The only
-// option is WithReason.
+// Resolve applies a decision to one call of a forward-only execution. call is the CallId of a remedy, a task id, or a
+// reference name in the current round. The only option is WithReason.
 //
 // Resolve returns ErrNotFound if the call does not exist, ErrConflict if a worker is running it or the decision does
 // not apply, and errors.ErrUnsupported if the cluster is too old.
@@ -61,9 +61,13 @@ func (e *Execution[Out]) Resolve(ctx context.Context, call string, r Resolution,
 		err = e.client.require(ctx, featureForwardOnly)
 	}
 	if err == nil {
-		_, err = e.client.executions.Resolve(ctx, &apiv1.ResolveCallRequest{
+		var res *apiv1.ResolveCallResponse
+		res, err = e.client.executions.Resolve(ctx, &apiv1.ResolveCallRequest{
 			ExecutionId: e.ID, Call: call, Action: r.action, Result: r.result, Error: r.message, Reason: o.Reason,
 		})
+		if warning := res.GetWarning(); warning != "" {
+			e.client.log.Warn("resolved a call by its reference name", "execution", e.ID, "warning", e.client.withNamespaceFlag(warning))
+		}
 	}
 	return e.did("resolve "+call+" of", err)
 }

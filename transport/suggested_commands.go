@@ -3,11 +3,13 @@ package transport
 import (
 	"errors"
 	"maps"
+	"strings"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/pawlhq/pawl/internal/adviceproto"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/transport/internal/wire"
 )
@@ -16,7 +18,7 @@ import (
 // have objects with the same names. On a cluster with several namespaces, each suggestion therefore names its own.
 
 // adviceFields are the fields of responses that the server writes for people. No payload has one of these names.
-var adviceFields = []protoreflect.Name{"warning", "warnings", "notes", "reasons", "plan"}
+var adviceFields = []protoreflect.Name{"warning", "warnings", "notes", "reasons", "skipped", "plan"}
 
 // adviceTextFields are the fields that hold the text of a structured warning or reason.
 var adviceTextFields = append([]protoreflect.Name{"message", "text"}, adviceFields...)
@@ -30,6 +32,15 @@ func suggestInResponse(namespace string, response any) {
 
 // suggestInFields replaces lists of strings instead of changing them, because they may belong to State.
 func suggestInFields(namespace string, m protoreflect.Message, names []protoreflect.Name) {
+	switch advised := m.Interface().(type) {
+	case *apiv1.WaitReason:
+		advised.Details = wire.AdviseIn(namespace, adviceproto.Decode(advised.Details, advised.Advice)).Words
+		advised.Text, advised.Advice = adviseIn(namespace, advised.Text, advised.Advice)
+		return
+	case *apiv1.ErrorDetail:
+		advised.Message, advised.Advice = adviseIn(namespace, advised.Message, advised.Advice)
+		names = adviceFields
+	}
 	for _, name := range names {
 		f := m.Descriptor().Fields().ByName(name)
 		if f == nil || f.IsMap() || !m.Has(f) {
@@ -55,10 +66,15 @@ func suggestInFields(namespace string, m protoreflect.Message, names []protorefl
 	}
 }
 
-// suggestInError applies wire.SuggestIn to the message and the details of an error.
+func adviseIn(namespace, words string, list []*apiv1.Advice) (string, []*apiv1.Advice) {
+	text := wire.AdviseIn(namespace, adviceproto.Decode(words, list))
+	return text.Words, adviceproto.Encode(text.Commands)
+}
+
+// suggestInError adds a namespace to the commands in the message and the details of an error.
 func suggestInError(namespace string, err error) error {
 	old, ok := errors.AsType[*connect.Error](err)
-	if !ok || wire.SuggestIn(namespace, old.Message()) == old.Message() {
+	if !ok || !strings.Contains(old.Message(), "pawl ") {
 		return err
 	}
 	changed := connect.NewError(old.Code(), errors.New(wire.SuggestIn(namespace, old.Message())))

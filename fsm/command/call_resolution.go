@@ -1,6 +1,9 @@
 package command
 
 import (
+	"strings"
+
+	"github.com/pawlhq/pawl/fsm/advice"
 	"github.com/pawlhq/pawl/fsm/store"
 	"github.com/pawlhq/pawl/fsm/types"
 )
@@ -59,6 +62,16 @@ const (
 // Flag returns the flag of `pawl execution resolve` for a valid action, with the placeholder of its value.
 func (a Resolution) Flag() string {
 	return [...]string{"", "--result JSON", "--error MESSAGE", "--again", "--happened", "--not-happened", "--new-work"}[a]
+}
+
+// Advice returns the command that applies a valid action to a call.
+func (a Resolution) Advice(call types.TaskID) advice.Command {
+	c := advice.To("execution resolve", call.Exec.String()).With("call", call.String())
+	name, placeholder, takesValue := strings.Cut(strings.TrimPrefix(a.Flag(), "--"), " ")
+	if takesValue {
+		return c.WithPlaceholder(name, placeholder)
+	}
+	return c.WithSwitch(name)
 }
 
 // Operation returns the name of a valid action in interventions.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 
+	"github.com/pawlhq/pawl/fsm/advice"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/types"
 )
@@ -25,6 +26,8 @@ type Rejection struct {
 	Conductor string
 	// Plan is set if a repair was refused only because this plan was not confirmed.
 	Plan *types.RepairPlan `json:",omitempty"`
+	// Advice has the commands that Message recommends. State does not store it, so a repeated request may lack it.
+	Advice []advice.Command `json:",omitempty"`
 
 	version7 string // the wording that State stores before PlainMessages, if it differs
 }
@@ -105,6 +108,13 @@ func (r *Rejection) Error() string {
 		return r.Problems[0].Path + ": " + r.Problems[0].Message
 	}
 	return r.Message
+}
+
+// Advise appends strings, commands and texts to the message, as advice.Join does.
+func (r *Rejection) Advise(parts ...any) *Rejection {
+	text := advice.Join(parts...)
+	r.Message, r.Advice = r.Message+text.Words, append(r.Advice, text.Commands...)
+	return r
 }
 
 // InConductor sets Conductor's wording.

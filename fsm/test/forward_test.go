@@ -130,7 +130,7 @@ func (f durableRun) wantRemedy(kind string, retry bool, want ...command.Resoluti
 		f.t.Fatalf("got %q, want a reason %s with retry %t and the actions %v", f.explanation(), kind, retry, want)
 	}
 	for action := command.ResolveResult; action <= command.ResolveNewWork; action++ {
-		c := resolutionOf(reasons[i].Task.Exec, reasons[i].Remedy.Call, action)
+		c := resolutionOf(reasons[i].Task.Exec, reasons[i].Remedy.CallID.String(), action)
 		if res, err := view.DryRun(view.Snapshot(f.a), f.past, c); err != nil || (res.Rejection == nil) != slices.Contains(want, action) {
 			f.t.Fatalf("%s: got %v and %v, want only the actions %v", action.Flag(), res.Rejection, err, want)
 		}

@@ -89,7 +89,7 @@ func (c *chaos) followRemedy() {
 				offered = append(offered, &command.RetryExecution{Exec: id})
 			}
 			for _, action := range r.Remedy.Actions {
-				b := resolutionOf(r.Task.Exec, r.Remedy.Call, action)
+				b := resolutionOf(r.Task.Exec, r.Remedy.CallID.String(), action)
 				if rej := view.TryCommand(v.Shelf(), b).Rejection; rej != nil && rej.Code != command.Busy {
 					c.t.Fatalf("index %d: the remedy %+v was refused: %v", c.index, b, rej)
 				}

@@ -47,9 +47,9 @@ func (x *injector) continueCall(ctx context.Context, r *apiv1.WaitReason) error 
 	case r.Remedy.Retry:
 		_, err = e.RetryStalled(ctx)
 	case resp.Task.ChildId != "": // A classic child has failed after an effect, so it cannot be replaced.
-		err = e.Resolve(ctx, r.Remedy.Call, pawl.ResolveError(""))
+		err = e.Resolve(ctx, r.Remedy.CallId, pawl.ResolveError(""))
 	case slices.Contains(r.Remedy.Actions, apiv1.ResolveCallRequest_AGAIN):
-		err = e.Resolve(ctx, r.Remedy.Call, pawl.ResolveAgain())
+		err = e.Resolve(ctx, r.Remedy.CallId, pawl.ResolveAgain())
 	}
 	return err
 }

@@ -34,9 +34,10 @@ func Find(s *state.State, name string) (state.Build, *command.Rejection) {
 	case command.CheckBuildName("build", name) != nil:
 		return b, command.CheckBuildName("build", name)
 	case command.IsNoBuild(name):
-		return b, state.NotFound("application ", command.Quote(ApplicationOf(name)), " has no builds; `pawl build list` shows the applications and their builds")
+		return b, state.NotFound("application ", command.Quote(ApplicationOf(name)), " has no builds").Advise("; ", state.AdviseBuildList(), " shows the applications and their builds")
 	default:
-		return b, state.NotFound("build ", command.Quote(command.Truncate(name)), " is not registered; `pawl build list` shows the builds, and a worker with PAWL_BUILD=", command.Truncate(name), " registers this one")
+		return b, state.NotFound("build ", command.Quote(command.Truncate(name)), " is not registered").
+			Advise("; ", state.AdviseBuildList(), " shows the builds, and a worker with PAWL_BUILD=", command.Truncate(name), " registers this one")
 	}
 	return b, nil
 }

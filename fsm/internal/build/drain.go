@@ -3,6 +3,7 @@ package build
 import (
 	"slices"
 
+	"github.com/pawlhq/pawl/fsm/advice"
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/internal/state"
 	"github.com/pawlhq/pawl/fsm/types"
@@ -50,7 +51,7 @@ func CheckDrain(s *state.State, c *state.Change) *command.Rejection {
 		return RefuseMove(e, RunningReason)
 	case s.Scratch.DryRun:
 	case confirm == "":
-		return RefuseMove(e, "a drain needs the digest of a replay; run `pawl build drain`")
+		return RefuseMove(e, "a drain needs the digest of a replay").Advise("; run ", state.AdviseOnBuild("drain", "").Briefly())
 	case !ParentOnSameBuild(s, e, c.Build).IsZero():
 		return RefuseMove(e, "its parent stays on the build")
 	}
@@ -64,10 +65,11 @@ func CheckDrainTarget(s *state.State, target string) *command.Rejection {
 		return rej
 	}
 	if a, _ := s.Applications.Get(ApplicationOf(target)); a.Current != target {
-		return command.Reject(command.Conflict, "the current build is ", a.Current, " instead of ", target, "; run `pawl build drain` again")
+		return command.Reject(command.Conflict, "the current build is ", a.Current, " instead of ", target).Advise("; run ", state.AdviseOnBuild("drain", "").Briefly(), " again")
 	}
 	if command.IsNoBuild(target) { // They may have any code, and any SDK.
-		return command.Reject(command.Conflict, "workers without a build cannot check a drain; run the SDK's check, and then `pawl execution upgrade --build ", target, "`")
+		return command.Reject(command.Conflict, "workers without a build cannot check a drain").
+			Advise("; run the SDK's check, and then ", advice.To("execution upgrade", "").WithPlaceholder("", "ID").With("build", target).Briefly())
 	}
 	return nil
 }

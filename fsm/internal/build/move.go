@@ -3,6 +3,7 @@ package build
 import (
 	"slices"
 
+	"github.com/pawlhq/pawl/fsm/advice"
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/internal/state"
 	"github.com/pawlhq/pawl/fsm/types"
@@ -26,7 +27,7 @@ func CheckMove(s *state.State, c *state.Change) *command.Rejection {
 	moved := MovedExecutions(s, c)
 	switch a, _ := s.Applications.Get(ApplicationOf(c.Build)); {
 	case len(moved) == 0:
-		return RefuseMove(c.E, "it does not run in application ", command.Quote(ApplicationOf(c.Build)), "; `pawl build list` shows the other builds")
+		return RefuseMove(c.E, "it does not run in application ", command.Quote(ApplicationOf(c.Build))).Advise("; ", state.AdviseBuildList(), " shows the other builds")
 	case a.Current != c.Build && !slices.ContainsFunc(moved, func(e *state.Execution) bool { return RunsIn(s, e, c.Build) }):
 		return RefuseMove(c.E, "its tasks can move only to the current build; use `--build ", a.Current, "`")
 	}
@@ -83,8 +84,8 @@ func RefuseUndeclaredVersion(s *state.State, c *state.Change) *command.Rejection
 	if !p.Function || c.Build != "" || DeclaredVersion(s, build, p.Name, p.Version) != 0 || UsesPlainQueues(build) && PlainVersion(s, p.Name, p.Version) != 0 {
 		return nil
 	}
-	return command.Reject(command.Conflict, "the build of execution ", c.E.ID.String(), " does not declare ", command.VersionedName(command.Quote(p.Name), p.Version),
-		"; choose one that does with `pawl execution upgrade --build`")
+	return command.Reject(command.Conflict, "the build of execution ", c.E.ID.String(), " does not declare ", command.VersionedName(command.Quote(p.Name), p.Version)).
+		Advise("; choose one that does with ", state.AdviseMove(c.E.ID, "").Briefly())
 }
 
 // RefuseDeleted rejects an operation that would resume an execution on a deleted build.
@@ -96,33 +97,33 @@ func RefuseDeleted(s *state.State, c *state.Change) *command.Rejection {
 func CheckNotDeleted(s *state.State, c *state.Change, e *state.Execution) *command.Rejection {
 	for _, build := range e.UsedBuilds() {
 		if isDeletedBuild(s, build) && ApplicationOf(build) != ApplicationOf(c.Build) {
-			return command.Reject(command.Conflict, "execution ", e.ID.String(), " needs build ", command.Quote(build), ", which was deleted; start a worker with PAWL_BUILD=", build,
-				buildFlagAdvice(s, c, e, ApplicationOf(build)))
+			return command.Reject(command.Conflict, "execution ", e.ID.String(), " needs build ", command.Quote(build), ", which was deleted; start a worker with PAWL_BUILD=", build).
+				Advise(buildFlagAdvice(s, c, e, ApplicationOf(build)))
 		}
 	}
 	return nil
 }
 
 // buildFlagAdvice recommends the same operation on an application's current build. Another operation could repeat effects.
-func buildFlagAdvice(s *state.State, c *state.Change, e *state.Execution, app string) string {
+func buildFlagAdvice(s *state.State, c *state.Change, e *state.Execution, app string) advice.Text {
 	a, exists := s.Applications.Get(app)
 	retry, isRetry := c.Body.(*command.RetryExecution)
 	compensate, isCompensate := c.Body.(*command.CompensateExecution)
-	caveat := ""
+	var caveat advice.Text
 	if c.Op != state.OpCompensate {
 		caveat = UncheckedMoveCaveat(s, e)
 	}
 	switch {
 	case !exists, c.Op == state.OpReviveParent:
-		return ""
+		return advice.Text{}
 	case LeavesDeleted(s, c, e):
-		return ", because --build replaces the build of only one application"
+		return advice.Join(", because --build replaces the build of only one application")
 	case isCompensate && (compensate.Selects() || compensate.DiscardEarlierRounds && s.Since(command.CompensationSelection)):
 		// Without its flags, the command would run all compensations.
 	case c.Op == state.OpCompensate, isRetry && !retry.ResumeSubworkflows && !retry.SelectsCalls():
-		return command.Join(", or run `pawl execution ", c.Op.String(), " ", c.ID.String(), " --build ", a.Current, "`", caveat)
+		return advice.Join(", or run ", advice.To("execution "+c.Op.String(), c.ID.String()).With("build", a.Current), caveat)
 	}
-	return command.Join(", or repeat the command with `--build ", a.Current, "`", caveat)
+	return advice.Join(", or repeat the command with `--build ", a.Current, "`", caveat)
 }
 
 // LeavesDeleted reports whether a change moves e away from a deleted build.
@@ -136,8 +137,8 @@ func UnservedWarnings(s *state.State, e *state.Execution, target string) (warnin
 		switch b, registered := s.Builds.Get(name); {
 		case !registered && !command.IsNoBuild(name), b.Waker.Sink != "", ApplicationOf(name) == ApplicationOf(target):
 		case !IsPromoted(s, name):
-			warnings = append(warnings, command.Join("execution ", e.ID.String(), " stays on build ", name, ", which is not promoted; ",
-				"if that build has no workers, start them or move the execution with `pawl execution upgrade --build`", UncheckedMoveCaveat(s, e)))
+			warnings = append(warnings, advice.Join("execution ", e.ID.String(), " stays on build ", name, ", which is not promoted; ",
+				"if that build has no workers, start them or move the execution with ", state.AdviseMove(e.ID, "").Briefly(), UncheckedMoveCaveat(s, e)).Words)
 		case e.Function != nil:
 			if q, known := s.FindQueue(QueueName(name, "", s.PlanOf(e).Nodes[0].Queue())); known && q.Leased == 0 && !s.RecentlyPolled(q) {
 				warnings = append(warnings, command.Join("no worker of build ", name, " has polled recently; the execution waits until one does"))

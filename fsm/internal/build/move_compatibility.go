@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/pawlhq/pawl/fsm/advice"
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/internal/state"
@@ -26,19 +27,22 @@ func (x *codeCheck) ownCode(c *state.Change) *command.Rejection {
 	if x.e.ID == c.E.ID {
 		p = c.NewPlan(s)
 	}
+	const versionChanges = "the version should change too"
 	switch highest := DeclaredVersion(s, x.target, p.Name, 0); {
 	case c.Op == state.OpCompensate, x.e.ForwardOnly() && x.e.Compensating(): // The function does not run again.
 		return nil
 	case !RunsIn(s, x.e, x.target), !p.Function && declaresStep(s, x.target, p.Name), p.Function && DeclaredVersion(s, x.target, p.Name, p.Version) != 0:
 		return nil
 	case highest == 0 && x.e.ForwardOnly() && x.e.Canceling():
-		return x.lacks(command.Quote(p.Name), "; to run only its compensations there, first run `pawl execution cancel ", x.e.ID.String(), " --force`")
+		return x.lacks(command.Quote(p.Name)).Advise("; to run only its compensations there, first run ", state.AdviseForcedCancel(x.e.ID).If("only its compensations should run"))
 	case highest == 0:
 		return x.lacks(command.Quote(p.Name))
 	case c.Op == state.OpUpgrade:
-		return x.lacks(command.VersionedName(command.Quote(p.Name), p.Version), "; to change the version too, use `pawl execution upgrade --build ", x.target, " --version ", command.Itoa(int64(highest)), "`")
+		return x.lacks(command.VersionedName(command.Quote(p.Name), p.Version)).
+			Advise("; to change the version too, use ", state.AdviseMove(x.e.ID, x.target).With("version", command.Itoa(int64(highest))).If(versionChanges).Briefly())
 	case c.Op == state.OpRestart:
-		return x.lacks(command.VersionedName(command.Quote(p.Name), p.Version), "; to change the version too, use `pawl execution restart --latest --build ", x.target, "`")
+		return x.lacks(command.VersionedName(command.Quote(p.Name), p.Version)).
+			Advise("; to change the version too, use ", advice.To("execution restart", x.e.ID.String()).WithSwitch("latest").With("build", x.target).If(versionChanges).Briefly())
 	}
 	return x.lacks(command.VersionedName(command.Quote(p.Name), p.Version), "; repeat the command with a build that declares this version")
 }
@@ -195,8 +199,9 @@ func (x *codeCheck) lacksCall(code ...string) *command.Rejection {
 		return x.lacks(code...)
 	}
 	if x.e.Status.Terminal() {
-		return command.Reject(command.Conflict, "cannot ", x.operation, " execution ", x.e.ID.String(), ": build ", x.target, " does not declare ", command.Join(code...),
-			"; choose a build that does with --build (`pawl build list` shows them), or add that name to a new build")
+		return command.Reject(command.Conflict, "cannot ", x.operation, " execution ", x.e.ID.String(), ": build ", x.target, " does not declare ", command.Join(code...)).
+			Advise("; choose a build that does with --build (", state.AdviseBuildList(), " shows them), or add that name to a new build")
 	}
-	return x.lacks(command.Join(code...), "; let the execution finish on its build, or add that name to a new build and run `pawl execution ", x.operation, " --build` with it")
+	return x.lacks(code...).Advise("; let the execution finish on its build, or add that name to a new build and run ",
+		advice.To("execution "+x.operation, x.e.ID.String()).WithPlaceholder("build", "BUILD").If("a new build declares the name").Briefly(), " with it")
 }

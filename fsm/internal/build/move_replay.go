@@ -3,6 +3,7 @@ package build
 import (
 	"math"
 
+	"github.com/pawlhq/pawl/fsm/advice"
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/internal/state"
@@ -44,14 +45,14 @@ func RecordedEffects(s *state.State, e *state.Execution, target string) (found b
 	return found, undeclared
 }
 
-// UncheckedMoveCaveat returns the text to append to any advice to move e with --build, or "".
-func UncheckedMoveCaveat(s *state.State, e *state.Execution) string {
+// UncheckedMoveCaveat returns the text to append to any advice to move e with --build. It may be empty.
+func UncheckedMoveCaveat(s *state.State, e *state.Execution) advice.Text {
 	if e.Function == nil || e.Function.Strict || e.Function.Entries == 0 || e.Compensating() || !s.Since(command.RepairAdviceIsChecked) {
-		return ""
+		return advice.Text{}
 	}
-	check := "first replay the execution with the new code"
+	check := advice.Join("first replay the execution with the new code")
 	if own := OfExecution(s, e); own != "" && !e.Status.Terminal() && !s.IsMethod(e) {
-		check = command.Join("`pawl build drain ", own, "` is safer, because it replays the execution on the current build first")
+		check = advice.Join(state.AdviseOnBuild("drain", own), " is safer, because it replays the execution on the current build first")
 	}
-	return command.Join(" (--build does not check the replay, so a renamed or replaced step can repeat an effect; ", check, ")")
+	return advice.Join(" (--build does not check the replay, so a renamed or replaced step can repeat an effect; ", check, ")")
 }

@@ -3,6 +3,7 @@ package build
 import (
 	"cmp"
 
+	"github.com/pawlhq/pawl/fsm/advice"
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/internal/state"
@@ -38,17 +39,22 @@ func PinNewExecution(s *state.State, c *state.Change) *command.Rejection {
 	selected, version := Select(s, c.E, pin)
 	switch {
 	case pin.Explicit && selected != pin.Own:
-		return command.Reject(command.Conflict, "build ", command.Quote(pin.Own), " does not declare ", command.VersionedName(command.Quote(x.Compiled.Name), x.Request.Version), "; `pawl build list` shows the other builds")
+		return command.Reject(command.Conflict, "build ", command.Quote(pin.Own), " does not declare ", command.VersionedName(command.Quote(x.Compiled.Name), x.Request.Version)).
+			Advise("; ", state.AdviseBuildList(), " shows the other builds")
 	case pin.Explicit:
 		Update(s, selected, func(b *state.Build) { b.Frozen = true })
 	case x.Proven && IsPending(selected) && x.Compiled.Entity != "":
-		return command.Reject(command.Conflict, NotPromotedReason(s, x.Compiled, x.Request.Version, ApplicationOf(selected)))
+		return command.Reject(command.Conflict).Advise(NotPromotedReason(s, x.Compiled, x.Request.Version, ApplicationOf(selected)))
 	case x.Proven && IsPending(selected):
-		return command.Reject(command.Conflict, NotPromotedReason(s, x.Compiled, x.Request.Version, ApplicationOf(selected)), ", or choose a build with `pawl execution start --build`")
+		return command.Reject(command.Conflict).Advise(NotPromotedReason(s, x.Compiled, x.Request.Version, ApplicationOf(selected)), ", or choose a build with ", startOnBuild(x.Compiled.Name))
 	}
 	ChangePin(s, c.E, func(p *state.BuildPin) { *p, p.Own = pin, selected })
 	SelectVersion(s, c, version)
 	return nil
+}
+
+func startOnBuild(definition string) advice.Command {
+	return advice.To("execution start", definition).WithPlaceholder("build", "BUILD").Briefly()
 }
 
 // checkBuildOptions rejects a client's start that confuses builds and domains, or names a build that it cannot use.
@@ -56,7 +62,7 @@ func checkBuildOptions(s *state.State, e *state.Execution, c *command.StartExecu
 	for _, d := range c.Domains {
 		for domain, rest := state.NextDomain(d.Domain); domain != "" || rest != ""; domain, rest = state.NextDomain(rest) {
 			if OwnsDomain(s, domain) {
-				return command.BadField("domains", command.Quote(domain), " is a build; use `pawl execution start --build` instead")
+				return command.BadField("domains", command.Quote(domain), " is a build").Advise("; use ", startOnBuild(c.Name), " instead")
 			}
 		}
 	}
@@ -231,8 +237,11 @@ func CodeNameOf(p *def.Plan) (state.CodeName, bool) {
 	return state.CodeName{Name: p.Name, Step: !p.Function}, p.Function || len(p.Nodes) == 1 && p.Nodes[0].Type == def.StepType && def.IsJob(p.Source)
 }
 
+// adviceIsQuoted is the State version from which a stored command quotes the name of a function.
+const adviceIsQuoted = command.Version20
+
 // NotPromotedReason explains why a function cannot begin, and names the newest build that declares it.
-func NotPromotedReason(s *state.State, p *def.Plan, version int32, app string) string {
+func NotPromotedReason(s *state.State, p *def.Plan, version int32, app string) advice.Text {
 	text := command.Join("no promoted build of application ", command.Quote(app), " runs ", command.VersionedName(command.Quote(p.Name), version))
 	if p.Entity != "" {
 		text = command.Join(text, " for this entity")
@@ -245,14 +254,18 @@ func NotPromotedReason(s *state.State, p *def.Plan, version int32, app string) s
 	}
 	if o, _ := s.Owners.Get(state.CodeName{Name: p.Name}); len(o.Takeovers) > 0 {
 		a, _ := s.Applications.Get(app)
-		text = command.Join(text, "; to return the name to its owner from before --take, run `pawl build promote ", a.Current, " --release ", p.Name, "`")
-		return command.Join(text, ", or else promote a build that declares it")
+		release := advice.Join(state.AdviseOnBuild("promote", a.Current).With("release", p.Name).If("the name should return to its earlier owner"))
+		if !s.Since(adviceIsQuoted) {
+			release = advice.Text{Words: command.Join("`pawl build promote ", a.Current, " --release ", p.Name, "`")}
+		}
+		return advice.Join(text, "; to return the name to its owner from before --take, run ", release, ", or else promote a build that declares it")
 	}
 	if newest == "" {
-		return command.Join(text, "; deploy a build that declares it and run `pawl build promote`")
+		return advice.Join(text, "; deploy a build that declares it and run ", state.AdviseOnBuild("promote", "").If("a build declares it").Briefly())
 	}
 	if b, _ := s.Builds.Get(newest); b.Promoted != 0 && !IsPromoted(s, newest) && s.Since(command.RecordedOwners) {
-		return command.Join(text, "; deploy a build that declares it again, or return the whole application to an earlier build with `pawl build promote ", newest, "`")
+		return advice.Join(text, "; deploy a build that declares it again, or return the whole application to an earlier build with ",
+			state.AdviseOnBuild("promote", newest).If("the whole application should return to that build"))
 	}
-	return command.Join(text, "; run `pawl build promote ", newest, "`")
+	return advice.Join(text, "; run ", state.AdviseOnBuild("promote", newest))
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/pawlhq/pawl/fsm/advice"
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/expr"
 	"github.com/pawlhq/pawl/fsm/internal/state"
@@ -214,7 +215,7 @@ func MigrationWarnings(s *state.State, c *command.PromoteBuild) (warnings []stri
 				warnings = append(warnings, command.Join("build ", a.Current, " cannot read ", subject, "; those calls stall until you promote a build with that state version"))
 			case reader != "" && b.Registered >= current.Registered:
 				warnings = append(warnings, command.Join("the state version of build ", a.Current, " is unknown, so it may not be able to read ", subject,
-					"; keep the workers of build ", reader, ", and move a call that stalls with `pawl execution upgrade ID --build ", reader, "`"))
+					"; keep the workers of build ", reader, ", and move a call that stalls with ", advice.To("execution upgrade", "").WithPlaceholder("", "ID").With("build", reader).Excerpt()))
 			}
 		}
 	}

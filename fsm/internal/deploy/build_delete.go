@@ -28,14 +28,15 @@ func DeleteBuild(s *state.State, c *command.DeleteBuild) (command.Result, *comma
 	case rej != nil:
 		return command.Result{}, rej
 	case build.IsPromoted(s, c.Build):
-		return command.Result{}, command.Reject(command.Conflict, "build ", command.Quote(c.Build), " receives new work; first run `pawl build promote` for another build, or for ",
+		return command.Result{}, command.Reject(command.Conflict, "build ", command.Quote(c.Build), " receives new work").Advise("; first run ", state.AdviseOnBuild("promote", "").Briefly(), " for another build, or for ",
 			build.NoBuildOf(b.Application), " to return to workers without a build")
 	case len(b.Migrated) > 0:
-		return command.Result{}, command.Reject(command.Conflict, "build ", command.Quote(c.Build), " still runs ", b.Migrated[0],
-			"; first run `pawl build promote` for a build with that state version")
+		return command.Result{}, command.Reject(command.Conflict, "build ", command.Quote(c.Build), " still runs ", b.Migrated[0]).
+			Advise("; first run ", state.AdviseOnBuild("promote", "").Briefly(), " for a build with that state version")
 	case !b.Drained:
 		return command.Result{}, command.Reject(command.Conflict, "build ", command.Quote(c.Build), " has ", state.Plural(b.Executions, "open execution", "open executions"), " and ",
-			state.Plural(b.Ready+b.Delayed+b.Leased, "open task", "open tasks"), "; run `pawl build wait ", c.Build, "` or `pawl build drain ", c.Build, "`")
+			state.Plural(b.Ready+b.Delayed+b.Leased, "open task", "open tasks")).
+			Advise("; run ", state.AdviseOnBuild("wait", c.Build), " or ", state.AdviseOnBuild("drain", c.Build))
 	}
 	removeBuild(s, c.Build)
 	for _, q := range build.QueuesWhere(s, func(q *state.Queue) bool { return q.Build == c.Build }) {

@@ -25,8 +25,8 @@ func PromoteBuild(s *state.State, c *command.PromoteBuild) (command.Result, *com
 	case rej != nil:
 		return command.Result{}, rej
 	case c.Percent < command.FullShare && c.Build == before.Current:
-		return command.Result{}, command.Reject(command.Conflict, "build ", command.Quote(c.Build), " is current, so it receives all work that no canary does; ",
-			"to lower its share, run `pawl build promote` for another build")
+		return command.Result{}, command.Reject(command.Conflict, "build ", command.Quote(c.Build), " is current, so it receives all work that no canary does").
+			Advise("; to lower its share, run ", state.AdviseOnBuild("promote", "").Briefly(), " for another build")
 	case c.Percent == 0 && c.Build != before.Canary:
 		return command.Result{Repeated: true}, nil
 	case c.Percent > 0:
@@ -92,8 +92,8 @@ func claimNames(s *state.State, c *command.PromoteBuild, before state.Applicatio
 		case c.Take, c.Build == before.Current:
 			continue
 		default:
-			return command.Reject(command.Conflict, n.Kind(), " ", command.Quote(n.Name), " belongs to application ", command.Quote(o.Application),
-				"; rename it, or add --take to `pawl build promote ", c.Build, "` to receive its new work")
+			return command.Reject(command.Conflict, n.Kind(), " ", command.Quote(n.Name), " belongs to application ", command.Quote(o.Application)).
+				Advise("; rename it, or run ", state.AdviseOnBuild("promote", c.Build).WithSwitch("take").If("the build should receive the new work of that name"), " to receive its new work")
 		}
 		if former, ok := taken[n]; ok {
 			o.Takeovers = withTakeover(o.Takeovers, state.Takeover{At: s.Now, From: former})

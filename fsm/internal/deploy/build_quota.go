@@ -100,5 +100,5 @@ func checkBuildQuota(s *state.State, name string, isNew bool) *command.Rejection
 	if largest.Application != own.Application {
 		cause = command.Join("; the other applications have ", command.Itoa(others), ", of which ", command.Quote(largest.Application), " has ", command.Itoa(size(largest)))
 	}
-	return command.Reject(command.Conflict, "application ", command.Quote(own.Application), " has reached its limit of ", command.Itoa((capacity-others)/2), unit, cause, deleteBuildsAdvice)
+	return command.Reject(command.Conflict, "application ", command.Quote(own.Application), " has reached its limit of ", command.Itoa((capacity-others)/2), unit, cause).Advise(deleteBuildsAdvice())
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/pawlhq/pawl/fsm/advice"
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/internal/build"
@@ -86,16 +87,18 @@ func rejectChangedOptions(c *command.RegisterBuild, kind, name string) *command.
 		"; set PAWL_BUILD to a new ID for changed code, such as the commit or the image digest")
 }
 
-const deleteBuildsAdvice = "; find drained builds with `pawl build list`, and remove them with `pawl build delete`"
+func deleteBuildsAdvice() advice.Text {
+	return advice.Join("; find drained builds with ", state.AdviseBuildList(), ", and remove them with ", state.AdviseOnBuild("delete", "").Briefly())
+}
 
 // addBuild adds a build without declarations, and its application if that is new.
 func addBuild(s *state.State, name string) *command.Rejection {
 	app := build.ApplicationOf(name)
 	switch hasQuotas := s.Since(applicationsHaveQuotas); {
 	case hasQuotas && s.Applications.Len() >= buildCapacity && !s.Applications.Has(app):
-		return command.Reject(command.Conflict, "the cluster has reached the limit of ", command.Itoa(buildCapacity), " applications", deleteBuildsAdvice)
+		return command.Reject(command.Conflict, "the cluster has reached the limit of ", command.Itoa(buildCapacity), " applications").Advise(deleteBuildsAdvice())
 	case !hasQuotas && (s.BuildCode.Len() >= MaxBuilds || s.Applications.Len() >= MaxBuilds && !s.Applications.Has(app)):
-		return command.Reject(command.Conflict, "the cluster has reached the limit of ", command.Itoa(MaxBuilds), " builds", deleteBuildsAdvice)
+		return command.Reject(command.Conflict, "the cluster has reached the limit of ", command.Itoa(MaxBuilds), " builds").Advise(deleteBuildsAdvice())
 	}
 	if !s.Applications.Has(app) {
 		s.Applications.Put(app, state.Application{Current: build.NoBuildOf(app)})
@@ -124,7 +127,7 @@ func storeBuildCode(s *state.State, name string, code state.BuildCode, isNew boo
 		total += b.Bytes
 	}
 	if total > maxAllBuildBytes {
-		return command.Reject(command.Conflict, "the declarations of all builds have reached the limit of ", command.Itoa(maxAllBuildBytes), " bytes", deleteBuildsAdvice)
+		return command.Reject(command.Conflict, "the declarations of all builds have reached the limit of ", command.Itoa(maxAllBuildBytes), " bytes").Advise(deleteBuildsAdvice())
 	}
 	return nil
 }

@@ -83,5 +83,6 @@ func exclusiveOwner(s *state.State, c *command.RegisterFunction, except string) 
 
 func rejectSharedEntity(entity string, owner, other Declarer) *command.Rejection {
 	return command.Reject(command.Conflict, "entity type ", command.Quote(entity), " belongs to ", owner.String(), ", and ", other.String(),
-		" would change the same states; rename the type, or declare all its methods in one build and run `pawl build promote BUILD --take`")
+		" would change the same states").
+		Advise("; rename the type, or declare all its methods in one build and run ", state.AdviseOnBuild("promote", "").WithSwitch("take").If("one build declares all its methods"))
 }

@@ -42,6 +42,9 @@ func (x *Explainer) add(r Reason) {
 	if r.Kind == WhyStalled || r.Remedy != nil || r.Kind == WhyRemainingEffects || r.Kind == WhyNoWorker || r.Kind == WhyBehind {
 		limit = MaxText
 	}
+	for _, c := range r.Advice { // A command with long names must not be cut off.
+		limit += len(c.Excerpt())
+	}
 	r.Text = command.TruncateTo(r.Text, limit)
 	x.Reasons = append(x.Reasons, r)
 }

@@ -3,6 +3,7 @@ package explain
 import (
 	"slices"
 
+	"github.com/pawlhq/pawl/fsm/advice"
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/internal/flow"
@@ -174,7 +175,7 @@ func (x *Explainer) stalled(e *state.Execution, t *state.Task) (inBackoff bool) 
 	if t.Place == state.PlaceDelayed && t.Ready-t.Scheduled >= state.MinStallBackoff && !e.Stopping() {
 		r.Until, r.Text = t.Ready, command.Join(r.Text, ", and is tried again", x.in(t.Ready))
 	}
-	r.Text = command.Join(r.Text, ". ", x.stallAdvice(e, t), t.Reason)
+	r = r.saying(r.Text, ". ", x.stallAdvice(e, t), t.Reason)
 	if q, ok := x.S.Queues.Get(t.Queue); ok {
 		r.Queue = q.Name
 	}
@@ -201,10 +202,10 @@ func (x *Explainer) parkedCall(e *state.Execution, t *state.Task) {
 		Text: command.Join("The function is stalled at ", command.Quote(t.Ref), ", which is parked. ", advice, " Last error: ", t.Reason)})
 }
 
-// forcedCancelAdvice returns advice for a canceled function whose code waits for a worker, or "".
-func (x *Explainer) forcedCancelAdvice(e *state.Execution) string {
+// forcedCancelAdvice returns advice for a canceled function whose code waits for a worker. It is empty otherwise.
+func (x *Explainer) forcedCancelAdvice(e *state.Execution) advice.Text {
 	if fn, ok := x.S.FunctionTask(e); !ok || !e.ForwardOnly() || e.Stopping() || fn.Place != state.PlaceReady {
-		return ""
+		return advice.Text{}
 	}
-	return command.Join(" If its code was removed, run only the compensations with `pawl execution cancel ", e.ID.String(), " --force`.")
+	return advice.Join(" If its code was removed, run only the compensations with ", state.AdviseForcedCancel(e.ID).If("its code was removed"), ".")
 }

@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"github.com/pawlhq/pawl/fsm/advice"
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/internal/dispatch"
 	"github.com/pawlhq/pawl/fsm/internal/state"
@@ -119,7 +120,8 @@ func (x *Explainer) policyReason(l *state.Limit, r dispatch.Rule, free dispatch.
 		reason.Count, _ = ks.Breaker.Recent(r.Policy.Parsed.Breaker, x.S.Now)
 		text = x.breakerText(&ks.Breaker, r.Policy)
 	case state.WhyHold:
-		text = x.holdText(ks, r.Policy, reason.Key)
+		hold := x.holdText(ks, r.Policy, reason.Key)
+		text, reason.Advice = hold.Words, hold.Commands
 	default:
 		text = "the policy has changed, and the server is counting the running work again."
 	}
@@ -178,10 +180,10 @@ func (x *Explainer) breakerText(b *state.Breaker, p *state.Policy) string {
 	return command.Join("the circuit breaker is open (", cause, "). The next probe starts", x.in(b.Until), ".")
 }
 
-func (x *Explainer) holdText(ks state.KeyState, p *state.Policy, key string) string {
-	h, body := p.Hold, command.Join("`pawl policy close ", p.Name, "`")
+func (x *Explainer) holdText(ks state.KeyState, p *state.Policy, key string) advice.Text {
+	h, body := p.Hold, advice.To("policy close", p.Name)
 	if h == nil {
-		h, body = ks.Hold, command.Join("`pawl policy close ", p.Name, " --key ", command.Quote(command.TruncateTo(key, 80)), "`")
+		h, body = ks.Hold, body.With("key", key)
 	}
 	text := "an operator opened the circuit"
 	if h.By != "" {
@@ -191,7 +193,7 @@ func (x *Explainer) holdText(ks state.KeyState, p *state.Policy, key string) str
 		text = command.Join(text, " (", command.TruncateTo(h.Reason, 100), ")")
 	}
 	if h.Until != 0 {
-		return command.Join(text, ". It closes", x.in(h.Until), ", or earlier with ", body, ".")
+		return advice.Join(text, ". It closes", x.in(h.Until), ", or earlier with ", body, ".")
 	}
-	return command.Join(text, ". Close it with ", body, ".")
+	return advice.Join(text, ". Close it with ", body, ".")
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pawlhq/pawl/fsm/advice"
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/internal/build"
@@ -24,7 +25,7 @@ func (x *Explainer) ready(t *state.Task) {
 	if t.Limits().HasKey() {
 		blocked = x.limited(q, t, 0) || blocked
 		if !x.behindKeyed(q, t, blocked) && !blocked && !q.Paused {
-			x.addQueued(q, t, Reason{Kind: WhyNoWorker, Queue: q.Name, Text: x.noWorker(q, t)})
+			x.addQueued(q, t, Reason{Kind: WhyNoWorker, Queue: q.Name}.saying(x.noWorker(q, t)))
 		}
 		return
 	}
@@ -32,13 +33,13 @@ func (x *Explainer) ready(t *state.Task) {
 	blocked = x.limited(q, t, own) || blocked
 	ahead := own + others
 	if ahead > 0 {
-		x.addQueued(q, t, Reason{Kind: WhyBehind, Queue: q.Name, Count: ahead, Text: command.Join(state.Plural(ahead, "task is", "tasks are"), " ahead of this one in queue ",
-			command.Quote(string(q.Name)), ". ", running(q), x.rollbackAdvice(t), x.buildAdvice(q, t))})
+		x.addQueued(q, t, Reason{Kind: WhyBehind, Queue: q.Name, Count: ahead}.saying(state.Plural(ahead, "task is", "tasks are"), " ahead of this one in queue ",
+			command.Quote(string(q.Name)), ". ", running(q), x.rollbackAdvice(t), x.buildAdvice(q, t)))
 	}
 	if ahead > 0 || blocked || q.Paused {
 		return
 	}
-	x.addQueued(q, t, Reason{Kind: WhyNoWorker, Queue: q.Name, Text: x.noWorker(q, t)})
+	x.addQueued(q, t, Reason{Kind: WhyNoWorker, Queue: q.Name}.saying(x.noWorker(q, t)))
 }
 
 // addQueued adds a reason for a task that waits for a worker, with the caller of an own step.
@@ -58,7 +59,7 @@ func pausedText(q *state.Queue) string {
 }
 
 // noWorker explains why the first task of a queue has not been dispatched.
-func (x *Explainer) noWorker(q *state.Queue, t *state.Task) string {
+func (x *Explainer) noWorker(q *state.Queue, t *state.Task) advice.Text {
 	name := string(q.Name)
 	integration := def.IntegrationOf(name)
 	text := command.Join("No worker is polling ", command.Quote(name), ".")
@@ -69,8 +70,8 @@ func (x *Explainer) noWorker(q *state.Queue, t *state.Task) string {
 		text = command.Join(text, " The server runs the task itself once an integration of type ", integration, " is enabled.")
 	case integration != "" || strings.HasPrefix(name, "$"):
 		text = command.Join("The task is next in queue ", command.Quote(name), ". The server runs it as soon as it has a free slot.")
-	case x.buildAdvice(q, t) != "":
-		return command.Join(text, x.buildAdvice(q, t))
+	case x.buildAdvice(q, t).Words != "":
+		return advice.Join(text, x.buildAdvice(q, t))
 	case x.S.NodeOf(x.S.ExecOf(t), t.Node).InCode():
 		text = command.Join(text, " Start ", command.ServeAdvice, ".", x.rollbackAdvice(t))
 	default:
@@ -79,7 +80,7 @@ func (x *Explainer) noWorker(q *state.Queue, t *state.Task) string {
 	if q.Seen != 0 {
 		text = command.Join(text, " The last recorded poll was ", dispatch.DurationText(x.S.Now-q.Seen), " ago.")
 	}
-	return command.Join(text, x.elsewhere(q), x.unownedStepAdvice(q, t))
+	return advice.Join(text, x.elsewhere(q), x.unownedStepAdvice(q, t))
 }
 
 // startHint suggests the command that serves a queue. It returns "" for a queue with a domain or a
@@ -128,30 +129,31 @@ func (x *Explainer) elsewhere(q *state.Queue) string {
 	return ""
 }
 
-// buildAdvice returns the sentences that explain which build a ready task waits for, or "" if builds are not the cause.
-func (x *Explainer) buildAdvice(q *state.Queue, t *state.Task) string {
+// buildAdvice returns the sentences that explain which build a ready task waits for. It is empty if builds are not the cause.
+func (x *Explainer) buildAdvice(q *state.Queue, t *state.Task) advice.Text {
 	s, e := x.S, x.S.ExecOf(t)
+	move := state.AdviseMove(e.ID, "").Briefly()
 	switch domain, blocked := strings.CutSuffix(q.Name.BuildPrefix(), build.BlockedDomainSuffix); {
 	case q.Leased > 0:
 	case blocked:
-		return command.Join(" The task's domain is the name of build ", command.Quote(domain), ", and a domain cannot select a build. Start the execution again without that domain.")
+		return advice.Join(" The task's domain is the name of build ", command.Quote(domain), ", and a domain cannot select a build. Start the execution again without that domain.")
 	case build.IsPending(q.Build):
 		p, version := s.PlanOf(e), int32(0)
 		if !e.Pin().AnyVersion {
 			version = p.Version
 		}
-		return command.Join(" The execution waits because ", build.NotPromotedReason(s, p, version, build.ApplicationOf(q.Build)), ", or choose a build with `pawl execution upgrade --build`.")
+		return advice.Join(" The execution waits because ", build.NotPromotedReason(s, p, version, build.ApplicationOf(q.Build)), ", or choose a build with ", move, ".")
 	case q.Build != "":
-		return command.Join(" Only build ", command.Quote(q.Build), " may run the task. Start a worker with PAWL_BUILD=", q.Build, ", or move the execution with `pawl execution upgrade --build`",
+		return advice.Join(" Only build ", command.Quote(q.Build), " may run the task. Start a worker with PAWL_BUILD=", q.Build, ", or move the execution with ", move,
 			build.UncheckedMoveCaveat(s, e), ".")
 	case !s.HasBuilds():
 	case (!e.IsCall(t) || !s.IsOwnStep(e, t)) && x.belongsToOtherProgram(q):
-		return " A program without a build declares this step, so start its workers. A build with an equally named step may have other code."
+		return advice.Join(" A program without a build declares this step, so start its workers. A build with an equally named step may have other code.")
 	case command.IsNoBuild(build.OfTask(s, e, t, s.NodeOf(e, t.Node))):
-		return command.Join(" Only workers without a build may run the task. Start one without PAWL_BUILD, or move the execution with `pawl execution upgrade --build`",
+		return advice.Join(" Only workers without a build may run the task. Start one without PAWL_BUILD, or move the execution with ", move,
 			build.UncheckedMoveCaveat(s, e), ".")
 	}
-	return ""
+	return advice.Text{}
 }
 
 // belongsToOtherProgram reports whether q is the plain queue of a step that a program outside the step's application declares.
@@ -161,7 +163,7 @@ func (x *Explainer) belongsToOtherProgram(q *state.Queue) bool {
 }
 
 // unownedStepAdvice names the most recently promoted build that declares the step of q, if no application owns that step.
-func (x *Explainer) unownedStepAdvice(q *state.Queue, t *state.Task) string {
+func (x *Explainer) unownedStepAdvice(q *state.Queue, t *state.Task) advice.Text {
 	n, newest, promoted := state.CodeName{Name: string(q.Name), Step: true}, "", types.Millis(1)
 	for name, b := range x.S.Builds.All() {
 		if b.Promoted >= promoted && build.CodeOf(x.S, name).Has(n) {
@@ -170,11 +172,12 @@ func (x *Explainer) unownedStepAdvice(q *state.Queue, t *state.Task) string {
 	}
 	switch {
 	case newest == "" || x.S.OwnerOf(n) != "" || q.Leased > 0 || x.belongsToOtherProgram(q) || x.S.IsOwnStep(x.S.ExecOf(t), t):
-		return ""
+		return advice.Text{}
 	case build.IsPromoted(x.S, newest):
-		return command.Join(" Build ", command.Quote(newest), " runs this step only for its own functions. If that is the right code for this task too, run `pawl build promote ", newest, " --take`.")
+		return advice.Join(" Build ", command.Quote(newest), " runs this step only for its own functions. If that is the right code for this task too, run ",
+			state.AdviseOnBuild("promote", newest).WithSwitch("take").If("that build has the right code for this task"), ".")
 	}
-	return command.Join(" The promoted builds no longer declare this step. Promote a build that does, such as ", newest, ".")
+	return advice.Join(" The promoted builds no longer declare this step. Promote a build that does, such as ", newest, ".")
 }
 
 // rollbackAdvice returns advice for a function's task whose version has no workers while a lower version does, or "".

@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"github.com/pawlhq/pawl/fsm/advice"
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/types"
 )
@@ -9,7 +10,11 @@ import (
 // Fields that do not go with its kind are zero.
 type Reason struct {
 	Kind string // one of the Why words
-	Text string // the same for people, at most MaxText bytes
+	Text string // the same for people, at most MaxText bytes apart from the commands in Advice
+	// Advice has the commands that Text recommends for a forward-only function, a build or a policy.
+	Advice []advice.Command
+	// Parts is set for a stall or a retry delay of a forward-only execution.
+	Parts *TextParts
 	// Task is the task that it is said of, or with serial 0 an execution as a whole; Ref
 	// is the reference name of that task, with the suffix of its iteration.
 	Task types.TaskID
@@ -34,6 +39,30 @@ type Reason struct {
 	Remedy *Remedy
 	// Location is the source line that has made the waiting call, if the SDK has reported it.
 	Location string
+}
+
+// TextParts has the parts of a reason's text that clients show separately.
+type TextParts struct {
+	Summary   string // the first sentence
+	Details   string // the other sentences, with all commands
+	LastError string
+	HasRun    bool // false if the call has no attempt, and therefore no last error
+}
+
+// saying returns the reason with a text that may recommend commands; see advice.Join.
+func (r Reason) saying(parts ...any) Reason {
+	text := advice.Join(parts...)
+	r.Text, r.Advice = text.Words, text.Commands
+	return r
+}
+
+// withParts returns the reason with the text that consists of p and details.
+func (r Reason) withParts(p TextParts, details advice.Text) Reason {
+	p.Details, r.Parts = details.Words, &p
+	if !p.HasRun {
+		return r.saying(p.Summary, " ", details)
+	}
+	return r.saying(p.Summary, " ", details, " Last error: ", p.LastError)
 }
 
 // IsLastingStall reports whether r describes a stall that probably needs a deployment or an operator. After any other

@@ -4,6 +4,7 @@ import (
 	"math"
 	"strings"
 
+	"github.com/pawlhq/pawl/fsm/advice"
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/internal/build"
 	"github.com/pawlhq/pawl/fsm/internal/deploy"
@@ -14,25 +15,28 @@ import (
 )
 
 // stallAdvice introduces the error of the stalled task t with its remedies.
-func (x *Explainer) stallAdvice(e *state.Execution, t *state.Task) string {
-	advice := x.suppliedResultAdvice(e, t)
-	if advice == "" {
-		advice = x.terminationCaveat(e, t)
+func (x *Explainer) stallAdvice(e *state.Execution, t *state.Task) advice.Text {
+	first := x.suppliedResultAdvice(e, t)
+	if first == "" {
+		first = x.terminationCaveat(e, t)
 	}
 	if e.Build() == "" {
-		return command.Join(advice, "Deploy code that fixes this: ")
+		return advice.Join(first, "Deploy code that fixes this: ")
 	}
 	if deploy.FollowsPromotions(x.S, e) {
-		return command.Join(advice, promotionAdvice(e), "The error is: ")
+		return advice.Join(first, promotionAdvice(e), "The error is: ")
 	}
-	return command.Join(advice, "The execution is pinned to build ", command.Quote(e.Build()), ". Run `pawl execution upgrade ", e.ID.String(), " --build BUILD`",
+	return advice.Join(first, "The execution is pinned to build ", command.Quote(e.Build()), ". Run ", state.AdviseMove(e.ID, "").If(buildHasFix),
 		build.UncheckedMoveCaveat(x.S, e), " with a build that fixes this: ")
 }
 
+const buildHasFix = "another build has the fix"
+
 // promotionAdvice names the remedies for an execution for which deploy.FollowsPromotions is true.
-func promotionAdvice(e *state.Execution) string {
-	return command.Join("The execution is pinned to build ", command.Quote(e.Build()), ", but it has made no call, so it follows a promotion. ",
-		"Run `pawl build promote BUILD` to roll back or to deploy a fix, or move only this execution with `pawl execution upgrade ", e.ID.String(), " --build BUILD`. ")
+func promotionAdvice(e *state.Execution) advice.Text {
+	return advice.Join("The execution is pinned to build ", command.Quote(e.Build()), ", but it has made no call, so it follows a promotion. ",
+		"Run ", state.AdviseOnBuild("promote", "").If(buildHasFix), " to roll back or to deploy a fix, or move only this execution with ",
+		state.AdviseMove(e.ID, "").If("only this execution should move"), ". ")
 }
 
 // suppliedResultAdvice explains how to correct a result that an operator has supplied, if it may have caused the stall of
@@ -71,7 +75,7 @@ func (x *Explainer) suspectedResult(e *state.Execution, t *state.Task) *state.Ta
 // knowing about the parent.
 func (x *Explainer) terminationCaveat(e *state.Execution, t *state.Task) string {
 	stop := repair.TerminationOf(x.S, e)
-	if stop.Root == e || !strings.Contains(t.Reason, "terminate") {
+	if stop.Root == e || !strings.Contains(t.Reason, "terminate ") {
 		return ""
 	}
 	const caveat = "Do not terminate this child, because its parent would fail and may undo its own work. "

@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"github.com/pawlhq/pawl/fsm/advice"
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
@@ -113,7 +114,7 @@ func (x *Explainer) delayed(t *state.Task) {
 	}
 	r.Text = command.Join(r.Text, x.in(t.Ready), ".")
 	if t.InRetryDelay() && x.S.ExecOf(t).ForwardOnly() {
-		r.Text = command.Join(r.Text, " `pawl execution retry ", t.ID.Exec.String(), "` ends the delay. Last error: ", t.Reason)
+		r = r.withParts(TextParts{Summary: r.Text, LastError: t.Reason, HasRun: true}, advice.Join(state.AdviseRetry(t.ID.Exec).If("the delay should end"), " ends the delay."))
 	} else if t.InRetryDelay() {
 		r.Text = command.Join(r.Text, " `pawl execution retry-now` ends the delay.")
 	}

@@ -173,5 +173,5 @@ func refusedByForwardParent(s *state.State, child, p *state.Execution) *command.
 		return nil
 	}
 	return command.Reject(command.Conflict, "cannot run child ", child.ID.String(), " again: its forward-only parent ", p.ID.String(),
-		" has no parked call for it, and would not use its result; see `pawl execution why ", p.ID.String(), "`")
+		" has no parked call for it, and would not use its result").Advise("; see ", state.AdviseWhy(p.ID))
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pawlhq/pawl/fsm/advice"
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
@@ -153,7 +154,7 @@ func callToResolve(s *state.State, c *command.ResolveCall) (*state.Execution, *s
 	case !ok:
 		return nil, nil, state.NoExecution(c.Exec)
 	case !e.ForwardOnly():
-		return nil, nil, command.Reject(command.Conflict, "cannot resolve a call of execution ", e.ID.String(), ": it is not a forward-only function; use `pawl task parked`")
+		return nil, nil, command.Reject(command.Conflict, "cannot resolve a call of execution ", e.ID.String(), ": it is not a forward-only function").Advise("; use ", advice.To("task parked", ""))
 	case e.Faulted:
 		return nil, nil, command.Reject(command.Conflict, "an internal error has paused execution ", e.ID.String(), "; resume it first")
 	case e.Sweep != state.SweepNone:
@@ -168,7 +169,8 @@ func callToResolve(s *state.State, c *command.ResolveCall) (*state.Execution, *s
 		t, ok = s.LatestOf(e, c.Ref)
 	}
 	if !ok || !e.IsCall(t) {
-		return nil, nil, command.BadField("call", "execution ", e.ID.String(), " has no call ", command.Quote(cmp.Or(c.Ref, id.String())), "; `pawl execution why ", e.ID.String(), "` names the calls that can be resolved")
+		return nil, nil, command.BadField("call", "execution ", e.ID.String(), " has no call ", command.Quote(cmp.Or(c.Ref, id.String()))).
+			Advise("; ", state.AdviseWhy(e.ID), " names the calls that can be resolved")
 	}
 	t = s.NewestAttemptOf(e, t.Node.Fragment)
 	return e, t, refuseResolution(e, t.Ref, c.Action, Resolutions(s, e, t), callCondition(s, e, t))
@@ -187,7 +189,7 @@ func refuseResolution(e *state.Execution, call string, action command.Resolution
 		condition = command.Join(condition, "; it accepts only ", strings.Join(flags, " or "))
 	}
 	flag, _, _ := strings.Cut(action.Flag(), " ")
-	return command.Reject(command.Conflict, "cannot resolve ", command.Quote(call), " with ", flag, ": ", condition, "; see `pawl execution why ", e.ID.String(), "`")
+	return command.Reject(command.Conflict, "cannot resolve ", command.Quote(call), " with ", flag, ": ", condition).Advise("; see ", state.AdviseWhy(e.ID))
 }
 
 // callCondition describes the state that decides the Resolutions of a call.
@@ -271,7 +273,13 @@ func refuseForwardUpdate(s *state.State, e *state.Execution, t *state.Task, c *c
 	if byWorker || external {
 		return nil
 	}
-	return command.Reject(command.Conflict, "task ", t.ID.String(), " cannot be updated without its lease, because its function is forward-only; use `pawl execution resolve`")
+	return command.Reject(command.Conflict, "task ", t.ID.String(), " cannot be updated without its lease, because its function is forward-only").
+		Advise("; use ", resolveAdvice(e.ID))
+}
+
+// resolveAdvice returns the command for an operator who must still choose the call and the action.
+func resolveAdvice(id types.ExecID) advice.Command {
+	return advice.To("execution resolve", id.String()).Briefly()
 }
 
 // parkedResolution returns the decision that an action of command.ResolveParked stands for.

@@ -47,7 +47,7 @@ func closeForwardRound(s *state.State, e *state.Execution) *command.Rejection {
 			oldest := slices.IndexFunc(earlier, func(c state.EarlierCall) bool { return c.Call.Outcome == effects.OutcomeCompleted })
 			if oldest < 0 {
 				return command.Reject(command.Conflict, "cannot continue with new input after more than ", command.Itoa(state.MaxListedCalls),
-					" calls with an unknown outcome; resolve those that `pawl execution why ", e.ID.String(), "` lists")
+					" calls with an unknown outcome").Advise("; resolve those that ", state.AdviseWhy(e.ID), " lists")
 			}
 			earlier = slices.Delete(earlier, oldest, oldest+1)
 		}

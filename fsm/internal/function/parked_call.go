@@ -276,7 +276,7 @@ func refuseInactiveUpdate(s *state.State, t *state.Task, c *command.UpdateTask) 
 	switch {
 	case !t.IsInactive():
 	case s.ExecOf(t).ForwardOnly():
-		return command.Reject(command.Conflict, "task ", t.ID.String(), " is parked; use `pawl execution retry` or `pawl execution resolve`")
+		return command.Reject(command.Conflict, "task ", t.ID.String(), " is parked").Advise("; use ", state.AdviseRetry(t.ID.Exec).Briefly(), " or ", resolveAdvice(t.ID.Exec))
 	case !t.IsParkedCall():
 		return command.Reject(command.Conflict, "task ", t.ID.String(), " cannot be updated: ", t.Reason)
 	case s.ParkedClassOf(t) != state.ParkedFailure, c.ExtendLease, c.Status == types.TaskStatusInProgress, c.Status == types.TaskStatusFailed:

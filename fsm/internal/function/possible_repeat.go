@@ -72,7 +72,7 @@ func parkPossibleRepeat(s *state.State, r *state.Run, t *state.Task) {
 func checkDecision(s *state.State, c *command.ResolveParked, t *state.Task) *command.Rejection {
 	switch e, class := s.ExecOf(t), s.ParkedClassOf(t); {
 	case e.ForwardOnly() && (c.NewWork || c.SameAs != "" || needsResolveCall(s, t, c.Action)):
-		return command.Reject(command.Conflict, "execution ", e.ID.String(), " is forward-only, so use `pawl execution resolve`; see `pawl execution why ", e.ID.String(), "`")
+		return command.Reject(command.Conflict, "execution ", e.ID.String(), " is forward-only").Advise(", so use ", resolveAdvice(e.ID), "; see ", state.AdviseWhy(e.ID))
 	case e.ForwardOnly():
 		return refuseResolution(e, t.Ref, parkedResolution(c.Action), Resolutions(s, e, t), callCondition(s, e, t))
 	case class == state.ParkedFailure && (c.NewWork || c.SameAs != ""):

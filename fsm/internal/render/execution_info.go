@@ -83,6 +83,8 @@ type ExecutionInfo struct {
 	Uncertain state.UncertainCalls
 	// Function is set for a durable function, and Canceling while a canceled execution is still running.
 	Function, Canceling bool
+	// Canceled is set if a cancellation has ended the execution, and no compensation has failed or remains.
+	Canceled bool
 	// Compensating is set while an execution that has failed, timed out or was canceled undoes its steps.
 	// Compensated is set once one of its compensations has started.
 	Compensating, Compensated bool
@@ -112,7 +114,7 @@ func ExecutionSummary(s *state.State, e *state.Execution) ExecutionInfo {
 		Created: e.Created, Updated: e.Updated, Ended: e.EndTime, Correlation: e.Corr, Priority: int32(e.Priority),
 		CreatedBy: e.CreatedBy, Key: e.IdempotencyKey, Parent: e.Parent, Tasks: s.RecordCount(e), Jobs: int(e.Jobs),
 		Source: p.Source, Domains: e.Domains, Event: e.Event, Revived: e.LastRetried, StartedBy: e.StartedBy,
-		Function: e.Function != nil, Canceling: e.Canceled(), Compensating: e.Compensating() || e.Stopping(), Compensated: e.Compensated(),
+		Function: e.Function != nil, Canceling: e.Canceled(), Canceled: endedByCancellation(e), Compensating: e.Compensating() || e.Stopping(), Compensated: e.Compensated(),
 		FailedCompensations: listedCompensations(e), Build: e.Build(), ForwardOnly: e.ForwardOnly(),
 	}
 	if e.Quota != "" {
@@ -144,6 +146,11 @@ func ExecutionSummary(s *state.State, e *state.Execution) ExecutionInfo {
 		i.FailedTask = types.TaskID{Exec: e.ID, Serial: e.FailedTask}
 	}
 	return i
+}
+
+func endedByCancellation(e *state.Execution) bool {
+	asked := e.Function != nil && e.Function.CancelBelow != 0 || e.Saga != nil && e.Saga.Canceled
+	return asked && e.Status == types.Terminated && e.FailedCompensations() == 0
 }
 
 // listedCompensations returns the number of compensations that an operator must still run or dismiss. A forward-only

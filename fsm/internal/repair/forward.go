@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"github.com/pawlhq/pawl/fsm/advice"
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/expr"
 	"github.com/pawlhq/pawl/fsm/internal/function"
@@ -17,9 +18,10 @@ func ContinueForwardOnly(s *state.State, c *state.Change) *command.Rejection {
 	case e.Status.Terminal():
 		return RefuseForwardOnly(s, c)
 	case c.Body.(*command.RetryExecution).SelectsCalls():
-		return command.Reject(command.Conflict, "cannot select the calls to retry: execution ", e.ID.String(), " is forward-only; omit them, or run one call with `pawl execution resolve ", e.ID.String(), " --call REF --again`")
+		return command.Reject(command.Conflict, "cannot select the calls to retry: execution ", e.ID.String(), " is forward-only").
+			Advise("; omit them, or run one call with ", advice.To("execution resolve", e.ID.String()).WithPlaceholder("call", "REF").WithSwitch("again"))
 	case c.Build != "":
-		return command.Reject(command.Conflict, "a retry cannot move a forward-only execution; first run `pawl execution upgrade ", e.ID.String(), " --build ", c.Build, "`")
+		return command.Reject(command.Conflict, "a retry cannot move a forward-only execution").Advise("; first run ", state.AdviseMove(e.ID, c.Build))
 	}
 	s.Scratch.Soon = append(s.Scratch.Soon, state.Item{Kind: function.ItemContinueStalled, Exec: c.E.ID})
 	c.Done = true
@@ -38,7 +40,7 @@ func RefuseForwardOnly(s *state.State, c *state.Change) *command.Rejection {
 	}
 	problem := command.Join("cannot ", operation, " execution ", id, ": it is forward-only, so its history is final; ")
 	if !e.Status.Terminal() {
-		return command.Reject(command.Conflict, problem, "use retry, resolve, cancel or terminate; `pawl execution why ", id, "` names the command that applies")
+		return command.Reject(command.Conflict, problem).Advise("use retry, resolve, cancel or terminate; ", state.AdviseWhy(e.ID), " names the command that applies")
 	}
 	remaining, _ := function.DescribeEffects(s, e)
 	return command.Reject(command.Conflict, problem, "it is ", e.Status.String(), ", and ", remaining)

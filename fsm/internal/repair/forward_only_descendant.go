@@ -3,6 +3,7 @@ package repair
 import (
 	"slices"
 
+	"github.com/pawlhq/pawl/fsm/advice"
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
@@ -194,7 +195,8 @@ func refuseFailedCompensations(s *state.State, e *state.Execution) *command.Reje
 		if row.Attempt != nil && (!e.Saga.Selective || slices.Contains(e.Saga.Selected, row.Key.Serial)) && x.belowCompensation(e, row) {
 			number := command.Itoa(int64(flow.CompensationNumber(row)))
 			return command.Reject(command.Conflict, "cannot repeat compensation ", number, " of execution ", e.ID.String(),
-				": that would replace a forward-only function whose effects may remain; finish its work yourself, and run `pawl execution compensate ", e.ID.String(), " --dismiss ", number, "`")
+				": that would replace a forward-only function whose effects may remain").
+				Advise("; finish its work yourself, and run ", advice.To("execution compensate", e.ID.String()).With("dismiss", number).If("you have finished its work"))
 		}
 	}
 	return nil

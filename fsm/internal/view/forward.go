@@ -3,6 +3,7 @@ package view
 import (
 	"cmp"
 
+	"github.com/pawlhq/pawl/fsm/advice"
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/internal/explain"
 	"github.com/pawlhq/pawl/fsm/internal/function"
@@ -36,7 +37,7 @@ func skippedCallsWarning(s *state.State, e *state.Execution, limit int) string {
 	if skipped == 0 {
 		return ""
 	}
-	return command.Join("the retry skips ", state.Plural(skipped, "call that needs", "calls that need"), " a decision; `pawl execution why ", e.ID.String(), "` names the commands")
+	return advice.Join("the retry skips ", state.Plural(skipped, "call that needs", "calls that need"), " a decision; ", state.AdviseWhy(e.ID), " names the commands").Words
 }
 
 // BlockingStall returns the reason for a stall of an execution, or of one that it waits for, such as a child or the
@@ -74,10 +75,22 @@ func cancelObstacle(s *state.State, id types.ExecID, limit int) string {
 	for t := range function.StalledBelow(s, id, limit) {
 		switch e := s.ExecOf(t); {
 		case e.IsFunctionTask(t) && !e.Stopping():
-			return command.Join("the cancellation waits for the stalled code of execution ", e.ID.String(), "; deploy a fix, or compensate without the code with `pawl execution cancel ", id.String(), " --force`")
+			return command.Join("the cancellation waits for the stalled code of execution ", e.ID.String(), "; deploy a fix, or compensate without the code with ", state.AdviseForcedCancel(id).Excerpt())
 		case e.IsCall(t) && (e.IsCompensation(t) || e.Undoes || (s.CallOf(t).Call.Shielded || e.Canceling() || e.HasDeferredCancel()) && !s.Interruptible(e, t)):
-			return command.Join("the cancellation waits for the stalled call ", command.Quote(t.Ref), "; `pawl execution why ", e.ID.String(), "` names the command that continues it")
+			return command.Join("the cancellation waits for the stalled call ", command.Quote(t.Ref), "; ", state.AdviseWhy(e.ID).Excerpt(), " names the command that continues it")
 		}
 	}
 	return ""
+}
+
+// HasEarlierRound reports whether an execution has continued with new input.
+func (v View) HasEarlierRound(id types.ExecID) bool {
+	e, ok := StateOf(v).Find(id)
+	return ok && e.Linked().ContinuedBelow != 0
+}
+
+// IsForwardOnly reports whether State has a forward-only execution with an id.
+func (v View) IsForwardOnly(id types.ExecID) bool {
+	e, ok := StateOf(v).Find(id)
+	return ok && e.ForwardOnly()
 }

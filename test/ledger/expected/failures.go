@@ -9,8 +9,6 @@ var failures = []Failure{
 	{Name: "outage-expires-a-callback", Family: "forward", Rule: "false timeout", Feature: "late callback URL"},
 	// A read counts as an effect, so the next batch does not replace a keyed child whose payment was declined.
 	{Name: "read-blocks-a-declined-item", Family: "forward", Rule: "missing work", Feature: "keyed child with a read"},
-	// A printed resolve names its call by the reference name, so it can resolve the payment of a later round.
-	{Name: "resolve-reaches-the-next-round", Family: "forward", Rule: "misdirected command", Feature: "printed reference name"},
 
 	// The family releases.
 

@@ -28,14 +28,11 @@ const (
 
 var codeSpan = regexp.MustCompile("`([^`]+)`")
 
-// withoutPlaceholder converts a printed command to the form of commandLine.
-var withoutPlaceholder = strings.NewReplacer("'", "", " JSON", "", " MESSAGE", "")
-
 // option is one operation of a remedy.
 type option struct {
 	*apiv1.WaitReason
 	action action
-	// printed is the command as a text names it, with its placeholder. It is empty if only the remedy offers the operation.
+	// printed is the command that the server has rendered, with its placeholder. It is empty if only the remedy offers the operation.
 	printed string
 }
 
@@ -46,7 +43,12 @@ func (o option) commandLine() string {
 	if o.action == retry {
 		return "pawl execution retry " + o.Remedy.ExecutionId
 	}
-	return fmt.Sprintf("pawl execution resolve %s --call %s %s", o.Remedy.ExecutionId, o.Remedy.Call, flagOf(o.action))
+	return fmt.Sprintf("pawl execution resolve %s --call %s %s", o.Remedy.ExecutionId, o.Remedy.CallId, flagOf(o.action))
+}
+
+// withoutValues converts a rendered command to the form of commandLine.
+func withoutValues(a *apiv1.Advice) string {
+	return strings.NewReplacer(" --namespace "+a.Namespace, "", " JSON", "", " MESSAGE", "").Replace(a.Command)
 }
 
 // offered returns the operations that the remedies list.
@@ -62,24 +64,18 @@ func offered(reasons ...*apiv1.WaitReason) (options []option) {
 	return options
 }
 
-// namedCommands returns the commands that a text has in backticks. A lone flag belongs to the preceding resolve.
+// namedCommands returns the commands that a text has in backticks.
 func namedCommands(text string) (lines []string) {
-	resolve := ""
 	for _, span := range codeSpan.FindAllStringSubmatch(text, -1) {
-		words := strings.Fields(span[1])
-		if strings.HasPrefix(span[1], "pawl execution resolve ") && len(words) >= 6 {
-			resolve, words = strings.Join(words[:6], " "), words[6:]
-		} else if strings.HasPrefix(span[1], "pawl ") {
+		if strings.HasPrefix(span[1], "pawl ") {
 			lines = append(lines, span[1])
-		}
-		if resolve != "" && len(words) > 0 && strings.HasPrefix(words[0], "--") {
-			lines = append(lines, resolve+" "+strings.Join(words, " "))
 		}
 	}
 	return lines
 }
 
-// advised returns the operations that the texts name. A text may name only operations that apply.
+// advised returns the operations that the reasons recommend. A text may name only operations that apply, and that
+// its advice lists.
 func (e *evidence) advised(reasons []*apiv1.WaitReason) (options []option, err error) {
 	for _, reason := range reasons {
 		x := last(e.executions, func(x *execution) bool { return x.Id == reason.TaskId || x.task(reason.TaskId) != nil })
@@ -87,13 +83,19 @@ func (e *evidence) advised(reasons []*apiv1.WaitReason) (options []option, err e
 			continue
 		}
 		all, before := append(offered(reasons...), offered(reason)...), len(options)
-		for _, line := range namedCommands(reason.Text) {
-			if o := last(all, func(o option) bool { return o.commandLine() == withoutPlaceholder.Replace(line) }); o.WaitReason != nil {
-				o.printed = line
+		for _, line := range namedCommands(strings.TrimSuffix(reason.Text, reason.GetLastError())) {
+			if repairCommand.MatchString(line) && !slices.ContainsFunc(reason.Advice, func(a *apiv1.Advice) bool { return a.Excerpt == "`"+line+"`" }) {
+				return nil, violated("wrong advice", "the advice lacks %q: %v", line, reason)
+			}
+		}
+		for _, a := range reason.Advice {
+			line := withoutValues(a)
+			if o := last(all, func(o option) bool { return o.commandLine() == line }); o.WaitReason != nil {
+				o.printed = a.Command
 				options = append(options, o)
 			} else if reason.Kind == "backoff" && line == "pawl execution retry "+x.Id { // Only stalls have a remedy.
 				delayed := &apiv1.WaitReason{TaskId: reason.TaskId, Remedy: &apiv1.Remedy{ExecutionId: x.Id, Call: reason.Ref}}
-				options = append(options, option{delayed, retry, line})
+				options = append(options, option{delayed, retry, a.Command})
 			} else if repairCommand.MatchString(line) {
 				return nil, violated("wrong advice", "no remedy offers %q: %v", line, reason)
 			}

@@ -2,7 +2,6 @@ package forward
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -90,26 +89,18 @@ func (r *run) runPrinted(ctx context.Context, c resolution, result object) (appl
 		err = r.paste(ctx, line)
 	case c.action == retry:
 		err = r.execute(ctx, "retry", c.x)
-	default: // advised has checked that the text has the remedy's execution and call.
-		_, err = r.api.Resolve(ctx, c.request(c.Remedy.Call, result))
-	}
-	if e, ok := errors.AsType[*pawl.Error](err); ok && e.Code == "malformed" && r.read(ctx, c.x.Id) != nil && c.task != nil && c.x.round() != c.round {
-		r.logf("`%s`: the new round has no such call: %v", line, err)
-		return false
+	default: // advised has checked that the command has the remedy's execution and call.
+		_, err = r.api.Resolve(ctx, c.request(c.Remedy.CallId, result))
 	}
 	if applied = r.accepted(name, "`"+line+"`", err); applied && c.task != nil && (wasStale || r.reachedNextRound(ctx, c)) {
-		err = violated("misdirected command", "`%s` was printed for %s, and has changed a later round", line, c.statement.ID)
-		if c.Remedy.Call == c.task.Ref {
-			err = explained{err, "printed reference name"}
-		}
-		r.fail(err)
+		r.fail(violated("misdirected command", "`%s` was printed for %s, and has changed a later round", line, c.statement.ID))
 	}
 	return applied
 }
 
-// paste runs a line in a shell that has selected the scenario's namespace.
+// paste runs a line in a shell that has not selected the scenario's namespace.
 func (r *run) paste(ctx context.Context, line string) error {
-	switch output, code, err := r.namespace.group.Shell(ctx, "PAWL_NAMESPACE="+r.namespace.name+" "+line); {
+	switch output, code, err := r.namespace.group.Shell(ctx, line); {
 	case err != nil:
 		return err
 	case code == exitRejected:

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
+	"github.com/pawlhq/pawl/fsm/advice"
 	"github.com/pawlhq/pawl/transport/internal/wire"
 )
 
@@ -141,7 +142,8 @@ func (g *Gate) Propose(ctx context.Context, c *fsm.Command) (fsm.Outcome, error)
 	if r := out.Result.Rejection; r != nil { // Interceptors do not see /call, /mcp and the REST routes.
 		if namespace := g.NamespaceToSuggest(ctx); namespace != "" {
 			scoped := *r // The state machine's rejection is shared.
-			scoped.Message, scoped.Conductor = wire.SuggestIn(namespace, r.Message), wire.SuggestIn(namespace, r.Conductor)
+			text := wire.AdviseIn(namespace, advice.Text{Words: r.Message, Commands: r.Advice})
+			scoped.Message, scoped.Advice, scoped.Conductor = text.Words, text.Commands, wire.SuggestIn(namespace, r.Conductor)
 			out.Result.Rejection = &scoped
 		}
 	}

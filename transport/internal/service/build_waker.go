@@ -118,9 +118,9 @@ func explainWakers(ctx context.Context, n *node.Node, v fsm.View, reasons []fsm.
 		switch w := lookup(build); {
 		case w == nil:
 		case r.Kind == fsm.WhyNoWorker:
-			r.Text = describeWaker(build.Name, w)
+			r.Text, r.Advice = describeWaker(build.Name, w), nil
 		case r.Kind == fsm.WhyBehind: // State's own text advises starting a worker.
-			r.Text = fmt.Sprintf("The task is number %d in queue %q. %s", r.Count+1, r.Queue, describeWaker(build.Name, w))
+			r.Text, r.Advice = fmt.Sprintf("The task is number %d in queue %q. %s", r.Count+1, r.Queue, describeWaker(build.Name, w)), nil
 		case w.Problem != "":
 			r.Text += " " + describeWaker(build.Name, w)
 		}

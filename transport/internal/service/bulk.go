@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 	"slices"
+	"sync"
 
 	"github.com/pawlhq/pawl/fsm"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -41,10 +42,13 @@ func (x *executions) Bulk(ctx context.Context, req *apiv1.BulkExecutionsRequest)
 		}
 	}
 	resp := &apiv1.BulkExecutionsResponse{Position: out.Position.String()}
+	view := sync.OnceValues(func() (fsm.View, bool) { return x.viewAfter(ctx, resp.Position) })
+	isForwardOnly := func(id fsm.ExecID) bool { v, ok := view(); return ok && v.IsForwardOnly(id) }
 	for i, item := range out.Result.Items {
 		result := x.bulkResult(item, err)
 		if item.Rejection == nil && i < len(warnings) {
 			result.Warning = warnings[i]
+			result.SkippedCalls = req.Verb == apiv1.BulkExecutionsRequest_RETRY && warnings[i] != "" && isForwardOnly(item.Exec)
 		}
 		result.Warning, result.Plan = withPlanWarning(result.Warning, item.Plan), wire.RepairPlan(item.Plan)
 		resp.Results = append(resp.Results, result)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/internal/adviceproto"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/transport/internal/node"
 	"github.com/pawlhq/pawl/transport/internal/wire"
@@ -76,7 +77,12 @@ func waitReason(r *fsm.Reason) *apiv1.WaitReason {
 	m := &apiv1.WaitReason{
 		TaskId: r.Task.String(), Ref: r.Ref, Kind: r.Kind, Text: wire.ValidText(r.Text), Depth: int32(r.Depth),
 		Until: wire.Timestamp(r.Until), Count: int64(r.Count), Queue: string(r.Queue), TaskType: r.Type,
-		Policy: r.Policy, Key: wire.ValidText(r.Key), Remedy: remedyOf(r), Location: r.Location,
+		Policy: r.Policy, Key: wire.ValidText(r.Key), Remedy: remedyOf(r), Location: r.Location, Advice: adviceproto.Encode(r.Advice),
+	}
+	if p := r.Parts; p != nil {
+		if m.Summary, m.Details = wire.ValidText(p.Summary), wire.ValidText(p.Details); p.HasRun {
+			m.LastError = new(wire.ValidText(p.LastError))
+		}
 	}
 	for _, id := range r.Of {
 		m.Of = append(m.Of, id.String())
@@ -112,7 +118,7 @@ func explainWorkers(ctx context.Context, n *node.Node, v fsm.View, reasons []fsm
 		switch text := cmp.Or(describeSilentWorker(all, r.Queue, r.Caller), describeBlockedWorker(all, r), describeMissingProgram(all, r), describeFullWorkers(all, loads, r)); {
 		case text == "":
 		case r.Kind == fsm.WhyNoWorker:
-			r.Text = text
+			r.Text, r.Advice = text, nil
 		default:
 			r.Text += " " + text
 		}

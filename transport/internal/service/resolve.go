@@ -2,10 +2,12 @@ package service
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
+	"github.com/pawlhq/pawl/fsm/advice"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/transport/internal/wire"
 )
@@ -23,6 +25,7 @@ func (x *executions) Resolve(ctx context.Context, req *apiv1.ResolveCallRequest)
 	if task, err := fsm.ParseID(req.Call); err == nil && task.Exec == id {
 		body.Ref, body.Serial = "", task.Serial
 	}
+	warning := x.referenceWarning(ctx, body) // The command itself may end the round.
 	var out fsm.Outcome
 	if req.DryRun {
 		out, err = x.node.DryRun(ctx, body)
@@ -32,7 +35,20 @@ func (x *executions) Resolve(ctx context.Context, req *apiv1.ResolveCallRequest)
 	if err != nil {
 		return nil, err
 	}
-	return &apiv1.ResolveCallResponse{Position: out.Position.String()}, nil
+	return &apiv1.ResolveCallResponse{Position: out.Position.String(), Warning: warning}, nil
+}
+
+// referenceWarning returns a warning if a command names its call by a reference name that an earlier round may have
+// used. State does not keep the names of those rounds.
+func (x *executions) referenceWarning(ctx context.Context, c *fsm.ResolveCall) string {
+	if c.Ref == "" {
+		return ""
+	}
+	if v, err := x.node.View(ctx, nil); err != nil || !v.HasEarlierRound(c.Exec) {
+		return ""
+	}
+	return advice.Join(fmt.Sprintf("%q selects the call of the current round, but an earlier round may have used that name too; ", c.Ref),
+		"to select exactly one call, pass the id that ", advice.To("execution why", c.Exec.String()), " prints").Words
 }
 
 // detailWait limits the time for which a lagging follower delays the response to a command that has succeeded.
@@ -71,6 +87,9 @@ func remedyOf(r *fsm.Reason) *apiv1.Remedy {
 	m := &apiv1.Remedy{
 		ExecutionId: r.Task.Exec.String(), Definition: x.Definition, Call: x.Call, Name: x.Name, Retry: x.Retry,
 		IdempotencyKey: x.Key, Error: wire.ValidText(string(x.Error)),
+	}
+	if !x.CallID.IsZero() {
+		m.CallId = x.CallID.String()
 	}
 	for _, action := range x.Actions {
 		m.Actions = append(m.Actions, apiv1.ResolveCallRequest_Action(action))

@@ -152,6 +152,7 @@ func Execution(x *fsm.ExecutionInfo) *apiv1.Execution {
 		Context:              x.Context.Map(),
 		DelayedUntil:         Timestamp(x.DelayedUntil),
 		Canceling:            x.Canceling,
+		Canceled:             x.Canceled,
 		ChangedArguments:     x.ChangedArguments,
 		UnknownOutcomes:      int32(x.Uncertain.UnknownOutcomes),
 		AssumedRetries:       int32(x.Uncertain.AssumedRetries),

@@ -13,6 +13,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
+	"github.com/pawlhq/pawl/internal/adviceproto"
 	"github.com/pawlhq/pawl/internal/keyring"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
@@ -196,6 +197,7 @@ func (f *Fault) Detail() *apiv1.ErrorDetail {
 		return d
 	}
 	d.Field, d.Plan = ValidText(r.Field), RepairPlan(r.Plan)
+	d.Advice = adviceproto.Encode(r.Advice)
 	d.GotLease, d.WantLease = uint64(r.Got), uint64(r.Want)
 	if !r.Exec.IsZero() {
 		d.ExecutionId = r.Exec.String()

@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/pawlhq/pawl/sdk"
 )
@@ -107,6 +108,8 @@ type Problem struct {
 	TaskID      string    `json:"task_id,omitempty"`
 	Problems    []Finding `json:"problems,omitempty"`
 	Next        []string  `json:"nextCommands,omitempty"`
+	// Advice has the commands that Error recommends, in the JSON form of the API.
+	Advice []json.RawMessage `json:"advice,omitempty"`
 	// Plan is the repair plan that needs confirmation.
 	Plan json.RawMessage `json:"plan,omitempty"`
 }
@@ -152,6 +155,10 @@ func DescribeError(err error) Problem {
 	if errors.As(err, &remote) {
 		p.Error = strings.Replace(p.Error, remote.Error(), remote.Message, 1) // the problems follow
 		p.Code, p.Field, p.ExecutionID, p.TaskID = remote.Code, remote.Field, remote.ExecutionID, remote.TaskID
+		for _, a := range remote.Advice {
+			encoded, _ := protojson.Marshal(a) // A decoded message is valid.
+			p.Advice = append(p.Advice, encoded)
+		}
 		for _, x := range remote.Problems {
 			p.Problems = append(p.Problems, Finding{Path: x.Path, Message: x.Message})
 		}

@@ -30,10 +30,9 @@ func HasFailed(e *apiv1.Execution) bool {
 	return e.GetStatus() == apiv1.Execution_FAILED || e.GetStatus() == apiv1.Execution_TIMED_OUT
 }
 
-// IsForwardOnlyBackoff reports whether a reason is the retry delay of a forward-only execution. A call that is not
-// stalled yet has no remedy, so only the command in the text identifies it.
+// IsForwardOnlyBackoff reports whether a reason is the retry delay of a forward-only execution.
 func IsForwardOnlyBackoff(r *apiv1.WaitReason) bool {
-	return r.Kind == fsm.WhyBackoff && strings.Contains(r.Text, "`pawl execution retry "+ExecutionOfTask(r.TaskId)+"`")
+	return r.Kind == fsm.WhyBackoff && r.LastError != nil
 }
 
 // EarlierRoundCompensations returns the server's count. A 0.4.0 leader sends none, but lists them in the output.

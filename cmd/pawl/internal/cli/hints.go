@@ -52,6 +52,16 @@ func (h *Hints) Add(command string, args ...string) {
 
 // connection returns the flags that send a suggested command to the same cluster and namespace.
 func (h *Hints) connection(command string) (text string) {
+	for _, flag := range h.connectionValues() {
+		if flag[0] != "namespace" || !strings.HasPrefix(command, "namespace ") {
+			text += " --" + flag[0] + " " + ShellWord(flag[1])
+		}
+	}
+	return text
+}
+
+// connectionValues returns the flags of connection as pairs of name and value.
+func (h *Hints) connectionValues() (flags [][2]string) {
 	selected := map[string]string{}
 	for _, flag := range selection(h.Cmd) {
 		selected[flag[0]] = flag[1]
@@ -59,13 +69,13 @@ func (h *Hints) connection(command string) (text string) {
 	for _, name := range h.connectionFlags() {
 		value, ok := selected["--"+name]
 		if f := h.Cmd.Flag(name); !ok && f != nil && f.Changed {
-			value, ok = ShellWord(f.Value.String()), true
+			value, ok = f.Value.String(), true
 		}
-		if ok && (name != "namespace" || !strings.HasPrefix(command, "namespace ")) {
-			text += " --" + name + " " + value
+		if ok {
+			flags = append(flags, [2]string{name, value})
 		}
 	}
-	return text
+	return flags
 }
 
 // connectionFlags lists the flags that a hint repeats. It never repeats --token.

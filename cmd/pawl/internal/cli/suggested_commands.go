@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/pawlhq/pawl/fsm/advice"
 )
 
 // scopedCommand matches a command that acts in a namespace, up to the end of its quotation or line.
@@ -23,13 +25,24 @@ var (
 func selection(cmd *cobra.Command) (flags [][2]string) {
 	d, err := DestinationOf(cmd)
 	if err == nil && (d.From == "--context" || d.From == "PAWL_CONTEXT") {
-		flags = append(flags, [2]string{"--context", ShellWord(d.Context)})
+		flags = append(flags, [2]string{"--context", d.Context})
 	}
 	name, _, err := NamespaceOf(cmd, d)
 	if name = cmp.Or(name, reportedNamespace(cmd)); err == nil && name != "" {
 		flags = append(flags, [2]string{"--namespace", name})
 	}
 	return flags
+}
+
+// AdvisedLine returns the line of a recommended command, for the cluster and the namespace that cmd has used.
+func AdvisedLine(cmd *cobra.Command, c advice.Command) string {
+	for _, flag := range (&Hints{Cmd: cmd}).connectionValues() {
+		if flag[0] == "namespace" {
+			flag[1], c.Namespace = cmp.Or(c.Namespace, flag[1]), ""
+		}
+		c = c.With(flag[0], flag[1])
+	}
+	return c.Line()
 }
 
 // globalsKey finds the Globals in the context of the root command.
@@ -53,7 +66,7 @@ func addFlags(commands *regexp.Regexp, message string, cmd *cobra.Command) strin
 		program := "pawl"
 		for _, flag := range selection(cmd) {
 			if !strings.Contains(command, " "+flag[0]+" ") {
-				program += " " + flag[0] + " " + flag[1]
+				program += " " + flag[0] + " " + ShellWord(flag[1])
 			}
 		}
 		return strings.Replace(command, "pawl", program, 1)

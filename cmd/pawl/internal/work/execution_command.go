@@ -190,7 +190,7 @@ func (v verb) result(r *apiv1.BulkResult) string {
 		return "already finished"
 	case v.kind == apiv1.BulkExecutionsRequest_CANCEL && strings.Contains(r.Warning, " is already terminated"):
 		return "already terminated"
-	case hasSkippedCalls(r):
+	case r.SkippedCalls:
 		return v.done + ", except for the skipped calls"
 	}
 	return v.done

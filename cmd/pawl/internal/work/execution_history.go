@@ -12,6 +12,7 @@ import (
 
 	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/advice"
 	"github.com/pawlhq/pawl/fsm/def"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/sdk"
@@ -227,10 +228,10 @@ func printWhy(ctx context.Context, cmd *cobra.Command, c *pawl.Client, id string
 		text := cli.Wrap(cli.InLine(cli.KeepSelection(cmd, r.Text)), indent, cli.TerminalWidth(out))
 		if first, stack, ok := strings.Cut(r.Text, "\n"); ok && r.Kind == fsm.WhyStalled {
 			text = cli.Wrap(cli.InLine(cli.KeepSelection(cmd, first)), indent, cli.TerminalWidth(out)) + strings.ReplaceAll("\n"+stack, "\n", "\n    ")
-		} else if r.Remedy != nil {
-			text = cli.Indent(indent, strings.TrimSpace(remedies.advice(r.Text)))
 		} else if cli.IsForwardOnlyBackoff(r) {
 			text = cli.Indent(indent, strings.TrimSpace(remedies.backoff(r)))
+		} else if len(r.Advice) > 0 {
+			text = cli.Indent(indent, strings.TrimSpace(remedies.advice(r.Text, r.Advice)))
 		}
 		text = fmt.Sprintf("%s\n%*s%s", heading, indent, "", text)
 		if isSummary(r) {
@@ -283,12 +284,12 @@ func printNextCommands(ctx context.Context, cmd *cobra.Command, c *pawl.Client, 
 		return
 	}
 	f := remedyFormatter{cmd, cli.TerminalWidth(cmd.OutOrStdout())}
-	text := f.paragraph("To list all attempts and their errors, run:") + f.command("execution history "+e.Id)
+	text := f.paragraph("To list all attempts and their errors, run:") + f.command(advice.To("execution history", e.Id))
 	if e.FailedTaskId != "" {
-		text += f.paragraph("To see the input and output of the failed task, run:") + f.command("task get "+e.FailedTaskId)
+		text += f.paragraph("To see the input and output of the failed task, run:") + f.command(advice.To("task get", e.FailedTaskId))
 	}
 	if !e.ForwardOnly && e.Entity == "" && e.RequestFunction == "" { // The others cannot be retried.
-		text += f.paragraph("To preview a retry, run:") + f.command("execution retry --dry-run "+e.Id)
+		text += f.paragraph("To preview a retry, run:") + f.command(advice.To("execution retry", e.Id).WithSwitch("dry-run"))
 	}
 	fmt.Fprint(cmd.OutOrStdout(), "\n"+text)
 }

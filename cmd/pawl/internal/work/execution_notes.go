@@ -40,7 +40,7 @@ func (f *firstFew[T]) add(item T) {
 
 func (n *resultNotes) add(s *steering, results ...*apiv1.BulkResult) {
 	for _, r := range results {
-		if hasSkippedCalls(r) {
+		if r.SkippedCalls {
 			n.withSkippedCalls.add(r.ExecutionId)
 		}
 		if n.preview {

@@ -1,10 +1,10 @@
 package work
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -12,16 +12,15 @@ import (
 
 	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/advice"
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/internal/adviceproto"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/sdk"
 )
 
 // maxCountedSteps limits the steps whose stalled executions one explanation counts, because each costs a search.
 const maxCountedSteps = 5
-
-// finalCommand matches a command at the end of a sentence.
-var finalCommand = regexp.MustCompile(" `pawl ([^`]+)`\\.")
 
 // remedyFormatter formats the stalls and unknown outcomes of forward-only executions.
 type remedyFormatter struct {
@@ -34,14 +33,13 @@ type remedyFormatter struct {
 func (f remedyFormatter) stalls(ctx context.Context, c *pawl.Client, reasons []*apiv1.WaitReason) (blocks []string, others []*apiv1.WaitReason) {
 	counted := map[string]bool{}
 	for _, r := range reasons {
-		if r.Remedy == nil || r.Kind != fsm.WhyStalled {
+		if r.Remedy == nil || r.Kind != fsm.WhyStalled || r.Summary == "" { // A node of 0.6.0 sends only the text.
 			others = append(others, r)
 			continue
 		}
 		query := sameStallQuery(r.Remedy)
 		if r.Remedy.Retry && counted[query] {
-			summary, _, lastError := splitReason(r)
-			blocks = append(blocks, f.paragraph(summary)+fieldsText(executionField(r, r.Depth > 0), [2]string{"error", cli.CutLine(lastError, MaxCause)}))
+			blocks = append(blocks, f.paragraph(r.Summary)+fieldsText(executionField(r, r.Depth > 0), [2]string{"error", cli.CutLine(lastError(r), MaxCause)}))
 			continue
 		}
 		block := f.details(r)
@@ -60,37 +58,45 @@ func (f remedyFormatter) stalls(ctx context.Context, c *pawl.Client, reasons []*
 
 // details formats one stall with its error, its stack trace and its commands.
 func (f remedyFormatter) details(r *apiv1.WaitReason) string {
-	summary, advice, lastError := splitReason(r)
 	var reported reportedError
 	_ = json.Unmarshal([]byte(r.Remedy.Error), &reported) // A timeout has no error object.
 	failures := ""
 	if r.Count > 0 {
 		failures = fmt.Sprint(r.Count)
 	}
-	return f.paragraph(summary) + fieldsText(
+	return f.paragraph(r.Summary) + fieldsText(
 		executionField(r, r.Depth > 0),
 		[2]string{"failures", failures},
 		[2]string{"next attempt", cli.TimeText(r.Until)},
 		[2]string{"idempotency key", r.Remedy.IdempotencyKey},
-		[2]string{"error", lastError},
-	) + reported.stackText() + "\n" + f.advice(advice)
+		[2]string{"error", lastError(r)},
+	) + reported.stackText() + "\n" + f.advice(r.Details, r.Advice)
 }
 
 // backoff formats the retry delay of a call that is not stalled yet.
 func (f remedyFormatter) backoff(r *apiv1.WaitReason) string {
-	delay, _, _ := strings.Cut(r.Text, " `pawl ")
-	_, _, lastError := splitReason(r)
-	return f.paragraph("Last error: "+lastError) + f.paragraph(delay+" To end the delay, run:") + f.command("execution retry "+cli.ExecutionOfTask(r.TaskId))
+	return f.paragraph("Last error: "+lastError(r)) + f.paragraph(r.Summary+" To end the delay, run:") +
+		f.command(advice.To("execution retry", cli.ExecutionOfTask(r.TaskId)))
 }
 
 // advice formats a text from the server. A command that ends a sentence gets its own line, so that it can be copied.
-func (f remedyFormatter) advice(text string) (out string) {
-	start := 0
-	for _, m := range finalCommand.FindAllStringSubmatchIndex(text, -1) {
-		out += f.paragraph(text[start:m[0]]+":") + f.command(text[m[2]:m[3]])
-		start = m[1]
+func (f remedyFormatter) advice(words string, list []*apiv1.Advice) (out string) {
+	var parts []string // the words around the commands
+	var commands []advice.Command
+	for before, c := range adviceproto.Decode(words, list).Parts {
+		if parts = append(parts, cli.KeepSelection(f.cmd, before)); c != nil {
+			commands = append(commands, *c)
+		}
 	}
-	return out + f.paragraph(text[start:])
+	sentences := parts[0]
+	for i, c := range commands {
+		if rest, endsSentence := strings.CutPrefix(parts[i+1], "."); endsSentence {
+			out, sentences = out+f.wrap(strings.TrimSpace(sentences)+":")+f.command(c), rest
+		} else {
+			sentences += "`" + cli.AdvisedLine(f.cmd, c) + "`" + parts[i+1]
+		}
+	}
+	return out + f.wrap(sentences)
 }
 
 // sharedStall counts the executions that are stalled at the same step, and names the command that retries them all.
@@ -115,29 +121,24 @@ func (f remedyFormatter) sharedStall(ctx context.Context, c *pawl.Client, m *api
 		count = "At least " + count
 	}
 	return f.paragraph(fmt.Sprintf("%s executions of %s are stalled %s. To retry them all, run:", count, m.Definition, place)) +
-		f.command("execution retry --query "+cli.ShellWord(sameStallQuery(m)))
+		f.command(advice.To("execution retry", "").With("query", sameStallQuery(m)))
 }
 
-func (f remedyFormatter) paragraph(text string) string {
+func (f remedyFormatter) paragraph(text string) string { return f.wrap(cli.KeepSelection(f.cmd, text)) }
+
+func (f remedyFormatter) wrap(text string) string {
 	if cli.IsBlank(text) {
 		return ""
 	}
-	return cli.Wrap(cli.InLine(cli.KeepSelection(f.cmd, text)), 0, f.width) + "\n"
+	return cli.Wrap(cli.InLine(text), 0, f.width) + "\n"
 }
 
 // command returns an indented command line for the cluster that the user has selected.
-func (f remedyFormatter) command(line string) string {
-	h := &cli.Hints{Cmd: f.cmd}
-	h.Add(line)
-	return "  " + h.Lines[0] + "\n"
+func (f remedyFormatter) command(c advice.Command) string {
+	return "  " + cli.AdvisedLine(f.cmd, c) + "\n"
 }
 
-// splitReason divides the text of a stall into its first sentence, the advice and the worker's error.
-func splitReason(r *apiv1.WaitReason) (summary, advice, lastError string) {
-	text, lastError, _ := strings.Cut(r.Text, " Last error: ")
-	summary, advice, _ = strings.Cut(text, ". ")
-	return strings.TrimSuffix(summary, ".") + ".", advice, explainLeaseExpiry(RootCause(lastError))
-}
+func lastError(r *apiv1.WaitReason) string { return explainLeaseExpiry(RootCause(r.GetLastError())) }
 
 func executionField(r *apiv1.WaitReason, show bool) [2]string {
 	if !show {
@@ -165,20 +166,13 @@ func sameStallQuery(m *apiv1.Remedy) string {
 	return `def = "` + escape(m.Definition) + `" AND stalledAt = "` + escape(m.Name) + `"`
 }
 
-// hasSkippedCalls reports whether a result belongs to a forward-only retry that has skipped calls. Bulk reports them only
-// in its warning.
-func hasSkippedCalls(r *apiv1.BulkResult) bool {
-	return strings.HasPrefix(r.Warning, "the retry skips ")
-}
-
 // printSkippedCalls lists the calls that a retry skips, with the commands that resolve them, on standard error.
 func printSkippedCalls(cmd *cobra.Command, skipped []*apiv1.WaitReason) {
 	out := cmd.ErrOrStderr()
 	f := remedyFormatter{cmd, cli.TerminalWidth(out)}
 	for _, r := range skipped {
-		_, advice, lastError := splitReason(r)
 		heading := fmt.Sprintf("The call %q needs a decision.", r.Ref)
-		fmt.Fprint(out, "\n", f.paragraph(heading), fieldsText(executionField(r, true), [2]string{"error", lastError}), f.advice(advice))
+		fmt.Fprint(out, "\n", f.paragraph(heading), fieldsText(executionField(r, true), [2]string{"error", lastError(r)}), f.advice(cmp.Or(r.Details, r.Text), r.Advice))
 	}
 	if len(skipped) > 0 {
 		fmt.Fprintln(out)

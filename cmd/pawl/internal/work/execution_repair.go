@@ -121,7 +121,7 @@ func (r *repairReview) needs(page []*apiv1.Execution) bool {
 func (r *repairReview) inspect(ctx context.Context, page []*apiv1.Execution) error {
 	results, err := r.dryRun(ctx, page)
 	for _, result := range results {
-		if hasSkippedCalls(result) { // Skipping needs no confirmation, and the retry itself reports the calls.
+		if result.SkippedCalls { // Skipping needs no confirmation, and the retry itself reports the calls.
 			result.Warning = ""
 		}
 		if result.Plan.GetNeedsConfirmation() && r.options.RequireConfirmation {

@@ -1,6 +1,7 @@
 package work
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -69,6 +70,9 @@ func newExecutionResolve(g *cli.Globals) *cobra.Command {
 				if err != nil {
 					return err
 				}
+				if res.Warning != "" {
+					fmt.Fprintln(cmd.ErrOrStderr(), "warning:", res.Warning)
+				}
 				if req.DryRun {
 					return cli.PrintDryRun(g, cmd, fmt.Sprintf(chosen.effect, req.Call))
 				}
@@ -77,7 +81,7 @@ func newExecutionResolve(g *cli.Globals) *cobra.Command {
 		},
 	}
 	f := c.Flags()
-	f.StringVar(&req.Call, "call", "", "reference name or task id of the call")
+	f.StringVar(&req.Call, "call", "", "id of the call, or its reference name in the current round")
 	f.StringVar(&req.Result, "result", "", "complete the call without running it: any `JSON` value, @FILE, or - for standard input")
 	f.StringVar(&req.Error, "error", "", "fail the call with this `message`; an empty message delivers its last error")
 	f.Bool("again", false, "run the call again now, with the same idempotency key")
@@ -132,7 +136,7 @@ func ResolvableCallOffers(ctx context.Context, c *pawl.Client, q *cli.Completion
 	res, _ := c.Executions().Explain(ctx, &apiv1.ExplainExecutionRequest{Id: q.Args[0]})
 	for _, r := range res.GetReasons() {
 		if r.Depth == 0 && len(r.Remedy.GetActions()) > 0 {
-			out = append(out, r.Remedy.Call)
+			out = append(out, cmp.Or(r.Remedy.CallId, r.Remedy.Call)+"\t"+r.Remedy.Name)
 		}
 	}
 	return out

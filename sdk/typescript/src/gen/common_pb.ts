@@ -34,7 +34,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file pawl/api/v1/common.proto.
  */
 export const file_pawl_api_v1_common: GenFile = /*@__PURE__*/
-  fileDesc("ChhwYXdsL2FwaS92MS9jb21tb24ucHJvdG8SC3Bhd2wuYXBpLnYxIngKBFJlYWQSMgoLY29uc2lzdGVuY3kYASABKA4yHS5wYXdsLmFwaS52MS5SZWFkLkNvbnNpc3RlbmN5EhAKCGF0X2xlYXN0GAIgASgJIioKC0NvbnNpc3RlbmN5EhAKDExJTkVBUklaQUJMRRAAEgkKBVNUQUxFEAEingIKC0Vycm9yRGV0YWlsEgwKBGNvZGUYASABKAkSDQoFZmllbGQYAiABKAkSJgoIcHJvYmxlbXMYAyADKAsyFC5wYXdsLmFwaS52MS5Qcm9ibGVtEhQKDGV4ZWN1dGlvbl9pZBgEIAEoCRIPCgd0YXNrX2lkGAUgASgJEhEKCWdvdF9sZWFzZRgGIAEoBBISCgp3YW50X2xlYXNlGAcgASgEEhoKEnJldHJ5X2FmdGVyX21pbGxpcxgIIAEoAxIWCg5sZWFkZXJfYWRkcmVzcxgJIAEoCRIQCghkZWZpbml0ZRgKIAEoCBIPCgdtZXNzYWdlGAsgASgJEiUKBHBsYW4YDCABKAsyFy5wYXdsLmFwaS52MS5SZXBhaXJQbGFuIigKB1Byb2JsZW0SDAoEcGF0aBgBIAEoCRIPCgdtZXNzYWdlGAIgASgJIjUKC0dvRWxzZXdoZXJlEg4KBnJlYXNvbhgBIAEoCRIWCg5sZWFkZXJfYWRkcmVzcxgCIAEoCUI0WjJnaXRodWIuY29tL3Bhd2xocS9wYXdsL3Byb3RvL2dlbi9wYXdsL2FwaS92MTthcGl2MWIGcHJvdG8z", [file_pawl_api_v1_repair]);
+  fileDesc("ChhwYXdsL2FwaS92MS9jb21tb24ucHJvdG8SC3Bhd2wuYXBpLnYxIngKBFJlYWQSMgoLY29uc2lzdGVuY3kYASABKA4yHS5wYXdsLmFwaS52MS5SZWFkLkNvbnNpc3RlbmN5EhAKCGF0X2xlYXN0GAIgASgJIioKC0NvbnNpc3RlbmN5EhAKDExJTkVBUklaQUJMRRAAEgkKBVNUQUxFEAEiwwIKC0Vycm9yRGV0YWlsEgwKBGNvZGUYASABKAkSDQoFZmllbGQYAiABKAkSJgoIcHJvYmxlbXMYAyADKAsyFC5wYXdsLmFwaS52MS5Qcm9ibGVtEhQKDGV4ZWN1dGlvbl9pZBgEIAEoCRIPCgd0YXNrX2lkGAUgASgJEhEKCWdvdF9sZWFzZRgGIAEoBBISCgp3YW50X2xlYXNlGAcgASgEEhoKEnJldHJ5X2FmdGVyX21pbGxpcxgIIAEoAxIWCg5sZWFkZXJfYWRkcmVzcxgJIAEoCRIQCghkZWZpbml0ZRgKIAEoCBIPCgdtZXNzYWdlGAsgASgJEiUKBHBsYW4YDCABKAsyFy5wYXdsLmFwaS52MS5SZXBhaXJQbGFuEiMKBmFkdmljZRgNIAMoCzITLnBhd2wuYXBpLnYxLkFkdmljZSKjAQoGQWR2aWNlEhEKCWNvbmRpdGlvbhgBIAEoCRIRCglvcGVyYXRpb24YAiABKAkSDgoGdGFyZ2V0GAMgASgJEi4KCWFyZ3VtZW50cxgEIAMoCzIbLnBhd2wuYXBpLnYxLkFkdmljZUFyZ3VtZW50EhEKCW5hbWVzcGFjZRgFIAEoCRIPCgdjb21tYW5kGAYgASgJEg8KB2V4Y2VycHQYByABKAkiUQoOQWR2aWNlQXJndW1lbnQSDAoEbmFtZRgBIAEoCRISCgV2YWx1ZRgCIAEoCUgAiAEBEhMKC3BsYWNlaG9sZGVyGAMgASgJQggKBl92YWx1ZSIoCgdQcm9ibGVtEgwKBHBhdGgYASABKAkSDwoHbWVzc2FnZRgCIAEoCSI1CgtHb0Vsc2V3aGVyZRIOCgZyZWFzb24YASABKAkSFgoObGVhZGVyX2FkZHJlc3MYAiABKAlCNFoyZ2l0aHViLmNvbS9wYXdsaHEvcGF3bC9wcm90by9nZW4vcGF3bC9hcGkvdjE7YXBpdjFiBnByb3RvMw", [file_pawl_api_v1_repair]);
 
 /**
  * Read selects the consistency of a read. The default is linearizable.
@@ -195,6 +195,13 @@ export type ErrorDetail = Message<"pawl.api.v1.ErrorDetail"> & {
    * @generated from field: pawl.api.v1.RepairPlan plan = 12;
    */
   plan?: RepairPlan | undefined;
+
+  /**
+   * The commands that message recommends for a forward-only function or a build.
+   *
+   * @generated from field: repeated pawl.api.v1.Advice advice = 13;
+   */
+  advice: Advice[];
 };
 
 /**
@@ -203,6 +210,100 @@ export type ErrorDetail = Message<"pawl.api.v1.ErrorDetail"> & {
  */
 export const ErrorDetailSchema: GenMessage<ErrorDetail> = /*@__PURE__*/
   messageDesc(file_pawl_api_v1_common, 1);
+
+/**
+ * Advice is one CLI command that an explanation or an error recommends.
+ *
+ * @generated from message pawl.api.v1.Advice
+ */
+export type Advice = Message<"pawl.api.v1.Advice"> & {
+  /**
+   * When the command is the right one, as in "the work is done". It is empty if it always is.
+   *
+   * @generated from field: string condition = 1;
+   */
+  condition: string;
+
+  /**
+   * The path of the CLI command, as in "execution resolve".
+   *
+   * @generated from field: string operation = 2;
+   */
+  operation: string;
+
+  /**
+   * The id or the name to act on. It is empty if the operation has none, or if the reader must choose it.
+   *
+   * @generated from field: string target = 3;
+   */
+  target: string;
+
+  /**
+   * @generated from field: repeated pawl.api.v1.AdviceArgument arguments = 4;
+   */
+  arguments: AdviceArgument[];
+
+  /**
+   * It is empty if the cluster has only one namespace.
+   *
+   * @generated from field: string namespace = 5;
+   */
+  namespace: string;
+
+  /**
+   * The command line for a POSIX shell, with its namespace, quoting and placeholders.
+   *
+   * @generated from field: string command = 6;
+   */
+  command: string;
+
+  /**
+   * The part of the text that names this command, including its backticks. The excerpts occur in the order of the list.
+   *
+   * @generated from field: string excerpt = 7;
+   */
+  excerpt: string;
+};
+
+/**
+ * Describes the message pawl.api.v1.Advice.
+ * Use `create(AdviceSchema)` to create a new message.
+ */
+export const AdviceSchema: GenMessage<Advice> = /*@__PURE__*/
+  messageDesc(file_pawl_api_v1_common, 2);
+
+/**
+ * AdviceArgument is a flag of a recommended command. A flag that takes no value has only a name.
+ *
+ * @generated from message pawl.api.v1.AdviceArgument
+ */
+export type AdviceArgument = Message<"pawl.api.v1.AdviceArgument"> & {
+  /**
+   * The flag without its dashes. It is empty for a target that the reader must choose.
+   *
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * @generated from field: optional string value = 2;
+   */
+  value?: string | undefined;
+
+  /**
+   * An upper-case word that stands for a value which the reader must choose, such as JSON.
+   *
+   * @generated from field: string placeholder = 3;
+   */
+  placeholder: string;
+};
+
+/**
+ * Describes the message pawl.api.v1.AdviceArgument.
+ * Use `create(AdviceArgumentSchema)` to create a new message.
+ */
+export const AdviceArgumentSchema: GenMessage<AdviceArgument> = /*@__PURE__*/
+  messageDesc(file_pawl_api_v1_common, 3);
 
 /**
  * Problem is one error or warning in a document.
@@ -230,7 +331,7 @@ export type Problem = Message<"pawl.api.v1.Problem"> & {
  * Use `create(ProblemSchema)` to create a new message.
  */
 export const ProblemSchema: GenMessage<Problem> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_common, 2);
+  messageDesc(file_pawl_api_v1_common, 4);
 
 /**
  * GoElsewhere asks the client of a stream to reconnect to another node, usually because this node
@@ -257,5 +358,5 @@ export type GoElsewhere = Message<"pawl.api.v1.GoElsewhere"> & {
  * Use `create(GoElsewhereSchema)` to create a new message.
  */
 export const GoElsewhereSchema: GenMessage<GoElsewhere> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_common, 3);
+  messageDesc(file_pawl_api_v1_common, 5);
 

@@ -192,7 +192,9 @@ type ErrorDetail struct {
 	// The error message, without the name of the protocol's status code.
 	Message string `protobuf:"bytes,11,opt,name=message,proto3" json:"message,omitempty"`
 	// For conflict: the plan of a repair that was refused only because this plan was not confirmed.
-	Plan          *RepairPlan `protobuf:"bytes,12,opt,name=plan,proto3" json:"plan,omitempty"`
+	Plan *RepairPlan `protobuf:"bytes,12,opt,name=plan,proto3" json:"plan,omitempty"`
+	// The commands that message recommends for a forward-only function or a build.
+	Advice        []*Advice `protobuf:"bytes,13,rep,name=advice,proto3" json:"advice,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -311,6 +313,175 @@ func (x *ErrorDetail) GetPlan() *RepairPlan {
 	return nil
 }
 
+func (x *ErrorDetail) GetAdvice() []*Advice {
+	if x != nil {
+		return x.Advice
+	}
+	return nil
+}
+
+// Advice is one CLI command that an explanation or an error recommends.
+type Advice struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// When the command is the right one, as in "the work is done". It is empty if it always is.
+	Condition string `protobuf:"bytes,1,opt,name=condition,proto3" json:"condition,omitempty"`
+	// The path of the CLI command, as in "execution resolve".
+	Operation string `protobuf:"bytes,2,opt,name=operation,proto3" json:"operation,omitempty"`
+	// The id or the name to act on. It is empty if the operation has none, or if the reader must choose it.
+	Target    string            `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"`
+	Arguments []*AdviceArgument `protobuf:"bytes,4,rep,name=arguments,proto3" json:"arguments,omitempty"`
+	// It is empty if the cluster has only one namespace.
+	Namespace string `protobuf:"bytes,5,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// The command line for a POSIX shell, with its namespace, quoting and placeholders.
+	Command string `protobuf:"bytes,6,opt,name=command,proto3" json:"command,omitempty"`
+	// The part of the text that names this command, including its backticks. The excerpts occur in the order of the list.
+	Excerpt       string `protobuf:"bytes,7,opt,name=excerpt,proto3" json:"excerpt,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Advice) Reset() {
+	*x = Advice{}
+	mi := &file_pawl_api_v1_common_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Advice) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Advice) ProtoMessage() {}
+
+func (x *Advice) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_common_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Advice.ProtoReflect.Descriptor instead.
+func (*Advice) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_common_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Advice) GetCondition() string {
+	if x != nil {
+		return x.Condition
+	}
+	return ""
+}
+
+func (x *Advice) GetOperation() string {
+	if x != nil {
+		return x.Operation
+	}
+	return ""
+}
+
+func (x *Advice) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *Advice) GetArguments() []*AdviceArgument {
+	if x != nil {
+		return x.Arguments
+	}
+	return nil
+}
+
+func (x *Advice) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *Advice) GetCommand() string {
+	if x != nil {
+		return x.Command
+	}
+	return ""
+}
+
+func (x *Advice) GetExcerpt() string {
+	if x != nil {
+		return x.Excerpt
+	}
+	return ""
+}
+
+// AdviceArgument is a flag of a recommended command. A flag that takes no value has only a name.
+type AdviceArgument struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The flag without its dashes. It is empty for a target that the reader must choose.
+	Name  string  `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Value *string `protobuf:"bytes,2,opt,name=value,proto3,oneof" json:"value,omitempty"`
+	// An upper-case word that stands for a value which the reader must choose, such as JSON.
+	Placeholder   string `protobuf:"bytes,3,opt,name=placeholder,proto3" json:"placeholder,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AdviceArgument) Reset() {
+	*x = AdviceArgument{}
+	mi := &file_pawl_api_v1_common_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AdviceArgument) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AdviceArgument) ProtoMessage() {}
+
+func (x *AdviceArgument) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_common_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AdviceArgument.ProtoReflect.Descriptor instead.
+func (*AdviceArgument) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_common_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *AdviceArgument) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *AdviceArgument) GetValue() string {
+	if x != nil && x.Value != nil {
+		return *x.Value
+	}
+	return ""
+}
+
+func (x *AdviceArgument) GetPlaceholder() string {
+	if x != nil {
+		return x.Placeholder
+	}
+	return ""
+}
+
 // Problem is one error or warning in a document.
 type Problem struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -324,7 +495,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_pawl_api_v1_common_proto_msgTypes[2]
+	mi := &file_pawl_api_v1_common_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -336,7 +507,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_common_proto_msgTypes[2]
+	mi := &file_pawl_api_v1_common_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -349,7 +520,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_common_proto_rawDescGZIP(), []int{2}
+	return file_pawl_api_v1_common_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Problem) GetPath() string {
@@ -379,7 +550,7 @@ type GoElsewhere struct {
 
 func (x *GoElsewhere) Reset() {
 	*x = GoElsewhere{}
-	mi := &file_pawl_api_v1_common_proto_msgTypes[3]
+	mi := &file_pawl_api_v1_common_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -391,7 +562,7 @@ func (x *GoElsewhere) String() string {
 func (*GoElsewhere) ProtoMessage() {}
 
 func (x *GoElsewhere) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_common_proto_msgTypes[3]
+	mi := &file_pawl_api_v1_common_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -404,7 +575,7 @@ func (x *GoElsewhere) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GoElsewhere.ProtoReflect.Descriptor instead.
 func (*GoElsewhere) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_common_proto_rawDescGZIP(), []int{3}
+	return file_pawl_api_v1_common_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *GoElsewhere) GetReason() string {
@@ -431,7 +602,7 @@ const file_pawl_api_v1_common_proto_rawDesc = "" +
 	"\bat_least\x18\x02 \x01(\tR\aatLeast\"*\n" +
 	"\vConsistency\x12\x10\n" +
 	"\fLINEARIZABLE\x10\x00\x12\t\n" +
-	"\x05STALE\x10\x01\"\x99\x03\n" +
+	"\x05STALE\x10\x01\"\xc6\x03\n" +
 	"\vErrorDetail\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x14\n" +
 	"\x05field\x18\x02 \x01(\tR\x05field\x120\n" +
@@ -446,7 +617,21 @@ const file_pawl_api_v1_common_proto_rawDesc = "" +
 	"\bdefinite\x18\n" +
 	" \x01(\bR\bdefinite\x12\x18\n" +
 	"\amessage\x18\v \x01(\tR\amessage\x12+\n" +
-	"\x04plan\x18\f \x01(\v2\x17.pawl.api.v1.RepairPlanR\x04plan\"7\n" +
+	"\x04plan\x18\f \x01(\v2\x17.pawl.api.v1.RepairPlanR\x04plan\x12+\n" +
+	"\x06advice\x18\r \x03(\v2\x13.pawl.api.v1.AdviceR\x06advice\"\xe9\x01\n" +
+	"\x06Advice\x12\x1c\n" +
+	"\tcondition\x18\x01 \x01(\tR\tcondition\x12\x1c\n" +
+	"\toperation\x18\x02 \x01(\tR\toperation\x12\x16\n" +
+	"\x06target\x18\x03 \x01(\tR\x06target\x129\n" +
+	"\targuments\x18\x04 \x03(\v2\x1b.pawl.api.v1.AdviceArgumentR\targuments\x12\x1c\n" +
+	"\tnamespace\x18\x05 \x01(\tR\tnamespace\x12\x18\n" +
+	"\acommand\x18\x06 \x01(\tR\acommand\x12\x18\n" +
+	"\aexcerpt\x18\a \x01(\tR\aexcerpt\"k\n" +
+	"\x0eAdviceArgument\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
+	"\x05value\x18\x02 \x01(\tH\x00R\x05value\x88\x01\x01\x12 \n" +
+	"\vplaceholder\x18\x03 \x01(\tR\vplaceholderB\b\n" +
+	"\x06_value\"7\n" +
 	"\aProblem\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\"L\n" +
@@ -467,24 +652,28 @@ func file_pawl_api_v1_common_proto_rawDescGZIP() []byte {
 }
 
 var file_pawl_api_v1_common_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pawl_api_v1_common_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_pawl_api_v1_common_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_pawl_api_v1_common_proto_goTypes = []any{
-	(Read_Consistency)(0), // 0: pawl.api.v1.Read.Consistency
-	(*Read)(nil),          // 1: pawl.api.v1.Read
-	(*ErrorDetail)(nil),   // 2: pawl.api.v1.ErrorDetail
-	(*Problem)(nil),       // 3: pawl.api.v1.Problem
-	(*GoElsewhere)(nil),   // 4: pawl.api.v1.GoElsewhere
-	(*RepairPlan)(nil),    // 5: pawl.api.v1.RepairPlan
+	(Read_Consistency)(0),  // 0: pawl.api.v1.Read.Consistency
+	(*Read)(nil),           // 1: pawl.api.v1.Read
+	(*ErrorDetail)(nil),    // 2: pawl.api.v1.ErrorDetail
+	(*Advice)(nil),         // 3: pawl.api.v1.Advice
+	(*AdviceArgument)(nil), // 4: pawl.api.v1.AdviceArgument
+	(*Problem)(nil),        // 5: pawl.api.v1.Problem
+	(*GoElsewhere)(nil),    // 6: pawl.api.v1.GoElsewhere
+	(*RepairPlan)(nil),     // 7: pawl.api.v1.RepairPlan
 }
 var file_pawl_api_v1_common_proto_depIdxs = []int32{
 	0, // 0: pawl.api.v1.Read.consistency:type_name -> pawl.api.v1.Read.Consistency
-	3, // 1: pawl.api.v1.ErrorDetail.problems:type_name -> pawl.api.v1.Problem
-	5, // 2: pawl.api.v1.ErrorDetail.plan:type_name -> pawl.api.v1.RepairPlan
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	5, // 1: pawl.api.v1.ErrorDetail.problems:type_name -> pawl.api.v1.Problem
+	7, // 2: pawl.api.v1.ErrorDetail.plan:type_name -> pawl.api.v1.RepairPlan
+	3, // 3: pawl.api.v1.ErrorDetail.advice:type_name -> pawl.api.v1.Advice
+	4, // 4: pawl.api.v1.Advice.arguments:type_name -> pawl.api.v1.AdviceArgument
+	5, // [5:5] is the sub-list for method output_type
+	5, // [5:5] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_common_proto_init() }
@@ -493,13 +682,14 @@ func file_pawl_api_v1_common_proto_init() {
 		return
 	}
 	file_pawl_api_v1_repair_proto_init()
+	file_pawl_api_v1_common_proto_msgTypes[3].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pawl_api_v1_common_proto_rawDesc), len(file_pawl_api_v1_common_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   4,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -398,6 +398,8 @@ type Execution struct {
 	// Set only if Wait or StartAndWait returns an open execution: the reason for its stall, or for that of an
 	// execution for which it waits. Without the permission execution.read, the text omits the error.
 	BlockingStall string `protobuf:"bytes,77,opt,name=blocking_stall,json=blockingStall,proto3" json:"blocking_stall,omitempty"`
+	// The status is TERMINATED because of a cancellation, and no compensation has failed or remains.
+	Canceled      bool `protobuf:"varint,78,opt,name=canceled,proto3" json:"canceled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -822,6 +824,13 @@ func (x *Execution) GetBlockingStall() string {
 		return x.BlockingStall
 	}
 	return ""
+}
+
+func (x *Execution) GetCanceled() bool {
+	if x != nil {
+		return x.Canceled
+	}
+	return false
 }
 
 // UnreadMessage is a message that an execution has accepted and that no task has read yet.
@@ -4090,8 +4099,10 @@ func (x *ResolveCallRequest) GetDryRun() bool {
 }
 
 type ResolveCallResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Position      string                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Position string                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
+	// Set if call is a reference name, and the execution has had an earlier round.
+	Warning       string `protobuf:"bytes,2,opt,name=warning,proto3" json:"warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4129,6 +4140,13 @@ func (*ResolveCallResponse) Descriptor() ([]byte, []int) {
 func (x *ResolveCallResponse) GetPosition() string {
 	if x != nil {
 		return x.Position
+	}
+	return ""
+}
+
+func (x *ResolveCallResponse) GetWarning() string {
+	if x != nil {
+		return x.Warning
 	}
 	return ""
 }
@@ -5699,7 +5717,9 @@ type BulkResult struct {
 	// started for the execution. CANCEL: as in CancelExecutionResponse.
 	Warning string `protobuf:"bytes,3,opt,name=warning,proto3" json:"warning,omitempty"`
 	// RETRY, RESTART, RERUN, UPGRADE: the plan of a successful repair.
-	Plan          *RepairPlan `protobuf:"bytes,4,opt,name=plan,proto3" json:"plan,omitempty"`
+	Plan *RepairPlan `protobuf:"bytes,4,opt,name=plan,proto3" json:"plan,omitempty"`
+	// RETRY: the warning counts calls of a forward-only execution that need a decision.
+	SkippedCalls  bool `protobuf:"varint,5,opt,name=skipped_calls,json=skippedCalls,proto3" json:"skipped_calls,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5760,6 +5780,13 @@ func (x *BulkResult) GetPlan() *RepairPlan {
 		return x.Plan
 	}
 	return nil
+}
+
+func (x *BulkResult) GetSkippedCalls() bool {
+	if x != nil {
+		return x.SkippedCalls
+	}
+	return false
 }
 
 type ExplainExecutionRequest struct {
@@ -5934,7 +5961,14 @@ type WaitReason struct {
 	// Set for the kinds stalled and unknown_outcome in a forward-only execution.
 	Remedy *Remedy `protobuf:"bytes,75,opt,name=remedy,proto3" json:"remedy,omitempty"`
 	// NewCall.location of the waiting call. It refers to the code that first made the call.
-	Location      string `protobuf:"bytes,76,opt,name=location,proto3" json:"location,omitempty"`
+	Location string `protobuf:"bytes,76,opt,name=location,proto3" json:"location,omitempty"`
+	// The commands that text recommends for a forward-only function, a build or a policy.
+	Advice []*Advice `protobuf:"bytes,77,rep,name=advice,proto3" json:"advice,omitempty"`
+	// The parts of text, for a stall or a retry delay of a forward-only execution: its first sentence, the sentences that
+	// follow, and the message of the last failure. last_error is absent if the call has not run.
+	Summary       string  `protobuf:"bytes,78,opt,name=summary,proto3" json:"summary,omitempty"`
+	Details       string  `protobuf:"bytes,79,opt,name=details,proto3" json:"details,omitempty"`
+	LastError     *string `protobuf:"bytes,80,opt,name=last_error,json=lastError,proto3,oneof" json:"last_error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6074,13 +6108,42 @@ func (x *WaitReason) GetLocation() string {
 	return ""
 }
 
+func (x *WaitReason) GetAdvice() []*Advice {
+	if x != nil {
+		return x.Advice
+	}
+	return nil
+}
+
+func (x *WaitReason) GetSummary() string {
+	if x != nil {
+		return x.Summary
+	}
+	return ""
+}
+
+func (x *WaitReason) GetDetails() string {
+	if x != nil {
+		return x.Details
+	}
+	return ""
+}
+
+func (x *WaitReason) GetLastError() string {
+	if x != nil && x.LastError != nil {
+		return *x.LastError
+	}
+	return ""
+}
+
 // Remedy lists the operations that apply to a stall or to an unknown outcome.
 type Remedy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The execution to act on, and the name of its definition.
 	ExecutionId string `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
 	Definition  string `protobuf:"bytes,2,opt,name=definition,proto3" json:"definition,omitempty"`
-	// The value for ResolveCallRequest.call. It is empty if the function's own code is stalled.
+	// The reference name of a stalled call, or the id of a call with an unknown outcome. It is empty if the
+	// function's own code is stalled. A later round can reuse a reference name, so resolve the call by call_id.
 	Call string `protobuf:"bytes,3,opt,name=call,proto3" json:"call,omitempty"`
 	// The name of the step or child, as in Execution.stalled_at.
 	Name string `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
@@ -6091,7 +6154,9 @@ type Remedy struct {
 	// The key that the provider has received for a step.
 	IdempotencyKey string `protobuf:"bytes,7,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
 	// JSON object: the last error, as in Execution.stall_error.
-	Error         string `protobuf:"bytes,8,opt,name=error,proto3" json:"error,omitempty"`
+	Error string `protobuf:"bytes,8,opt,name=error,proto3" json:"error,omitempty"`
+	// The value for ResolveCallRequest.call. It never selects another call.
+	CallId        string `protobuf:"bytes,9,opt,name=call_id,json=callId,proto3" json:"call_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6178,6 +6243,13 @@ func (x *Remedy) GetIdempotencyKey() string {
 func (x *Remedy) GetError() string {
 	if x != nil {
 		return x.Error
+	}
+	return ""
+}
+
+func (x *Remedy) GetCallId() string {
+	if x != nil {
+		return x.CallId
 	}
 	return ""
 }
@@ -7216,7 +7288,7 @@ var File_pawl_api_v1_execution_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\n" +
-	"\x1bpawl/api/v1/execution.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pawl/api/v1/call.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/repair.proto\x1a\x18pawl/api/v1/stream.proto\x1a\x16pawl/api/v1/task.proto\"\x81\x12\n" +
+	"\x1bpawl/api/v1/execution.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pawl/api/v1/call.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/repair.proto\x1a\x18pawl/api/v1/stream.proto\x1a\x16pawl/api/v1/task.proto\"\x9d\x12\n" +
 	"\tExecution\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -7284,7 +7356,8 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\fforward_only\x18K \x01(\bR\vforwardOnly\x12\x1d\n" +
 	"\n" +
 	"stalled_at\x18L \x01(\tR\tstalledAt\x12%\n" +
-	"\x0eblocking_stall\x18M \x01(\tR\rblockingStall\x1a:\n" +
+	"\x0eblocking_stall\x18M \x01(\tR\rblockingStall\x12\x1a\n" +
+	"\bcanceled\x18N \x01(\bR\bcanceled\x1a:\n" +
 	"\fContextEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"s\n" +
@@ -7605,9 +7678,10 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x05AGAIN\x10\x03\x12\f\n" +
 	"\bHAPPENED\x10\x04\x12\x10\n" +
 	"\fNOT_HAPPENED\x10\x05\x12\f\n" +
-	"\bNEW_WORK\x10\x06\"1\n" +
+	"\bNEW_WORK\x10\x06\"K\n" +
 	"\x13ResolveCallResponse\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\tR\bposition\"\xcf\x03\n" +
+	"\bposition\x18\x01 \x01(\tR\bposition\x12\x18\n" +
+	"\awarning\x18\x02 \x01(\tR\awarning\"\xcf\x03\n" +
 	"\x15RerunExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x17\n" +
 	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12\x1d\n" +
@@ -7761,13 +7835,14 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x06CANCEL\x10\x0f\"g\n" +
 	"\x16BulkExecutionsResponse\x121\n" +
 	"\aresults\x18\x01 \x03(\v2\x17.pawl.api.v1.BulkResultR\aresults\x12\x1a\n" +
-	"\bposition\x18\x02 \x01(\tR\bposition\"\xa6\x01\n" +
+	"\bposition\x18\x02 \x01(\tR\bposition\"\xcb\x01\n" +
 	"\n" +
 	"BulkResult\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12.\n" +
 	"\x05error\x18\x02 \x01(\v2\x18.pawl.api.v1.ErrorDetailR\x05error\x12\x18\n" +
 	"\awarning\x18\x03 \x01(\tR\awarning\x12+\n" +
-	"\x04plan\x18\x04 \x01(\v2\x17.pawl.api.v1.RepairPlanR\x04plan\"b\n" +
+	"\x04plan\x18\x04 \x01(\v2\x17.pawl.api.v1.RepairPlanR\x04plan\x12#\n" +
+	"\rskipped_calls\x18\x05 \x01(\bR\fskippedCalls\"b\n" +
 	"\x17ExplainExecutionRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04read\x18\x02 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\x12\x10\n" +
@@ -7776,7 +7851,7 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x06status\x18\x01 \x01(\x0e2\x1d.pawl.api.v1.Execution.StatusR\x06status\x121\n" +
 	"\areasons\x18\x02 \x03(\v2\x17.pawl.api.v1.WaitReasonR\areasons\x12\x1a\n" +
 	"\bposition\x18\x03 \x01(\tR\bposition\x12\x12\n" +
-	"\x04more\x18\x04 \x01(\bR\x04more\"\x89\x03\n" +
+	"\x04more\x18\x04 \x01(\bR\x04more\"\x9d\x04\n" +
 	"\n" +
 	"WaitReason\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x10\n" +
@@ -7794,7 +7869,13 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x06policy\x18\f \x01(\tR\x06policy\x12\x10\n" +
 	"\x03key\x18\r \x01(\tR\x03key\x12+\n" +
 	"\x06remedy\x18K \x01(\v2\x13.pawl.api.v1.RemedyR\x06remedy\x12\x1a\n" +
-	"\blocation\x18L \x01(\tR\blocation\"\x8a\x02\n" +
+	"\blocation\x18L \x01(\tR\blocation\x12+\n" +
+	"\x06advice\x18M \x03(\v2\x13.pawl.api.v1.AdviceR\x06advice\x12\x18\n" +
+	"\asummary\x18N \x01(\tR\asummary\x12\x18\n" +
+	"\adetails\x18O \x01(\tR\adetails\x12\"\n" +
+	"\n" +
+	"last_error\x18P \x01(\tH\x00R\tlastError\x88\x01\x01B\r\n" +
+	"\v_last_error\"\xa3\x02\n" +
 	"\x06Remedy\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x1e\n" +
 	"\n" +
@@ -7805,7 +7886,8 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x05retry\x18\x05 \x01(\bR\x05retry\x12@\n" +
 	"\aactions\x18\x06 \x03(\x0e2&.pawl.api.v1.ResolveCallRequest.ActionR\aactions\x12'\n" +
 	"\x0fidempotency_key\x18\a \x01(\tR\x0eidempotencyKey\x12\x14\n" +
-	"\x05error\x18\b \x01(\tR\x05error\"c\n" +
+	"\x05error\x18\b \x01(\tR\x05error\x12\x17\n" +
+	"\acall_id\x18\t \x01(\tR\x06callId\"c\n" +
 	"\x17InspectExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12%\n" +
 	"\x04read\x18\x02 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"\xa8\x04\n" +
@@ -8037,9 +8119,10 @@ var file_pawl_api_v1_execution_proto_goTypes = []any{
 	(Task_Status)(0),                        // 96: pawl.api.v1.Task.Status
 	(*RepairPlan)(nil),                      // 97: pawl.api.v1.RepairPlan
 	(*ErrorDetail)(nil),                     // 98: pawl.api.v1.ErrorDetail
-	(*BranchLevel)(nil),                     // 99: pawl.api.v1.BranchLevel
-	(*StreamExecutionRequest)(nil),          // 100: pawl.api.v1.StreamExecutionRequest
-	(*StreamExecutionResponse)(nil),         // 101: pawl.api.v1.StreamExecutionResponse
+	(*Advice)(nil),                          // 99: pawl.api.v1.Advice
+	(*BranchLevel)(nil),                     // 100: pawl.api.v1.BranchLevel
+	(*StreamExecutionRequest)(nil),          // 101: pawl.api.v1.StreamExecutionRequest
+	(*StreamExecutionResponse)(nil),         // 102: pawl.api.v1.StreamExecutionResponse
 }
 var file_pawl_api_v1_execution_proto_depIdxs = []int32{
 	0,   // 0: pawl.api.v1.Execution.status:type_name -> pawl.api.v1.Execution.Status
@@ -8096,102 +8179,103 @@ var file_pawl_api_v1_execution_proto_depIdxs = []int32{
 	68,  // 51: pawl.api.v1.ExplainExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
 	90,  // 52: pawl.api.v1.WaitReason.until:type_name -> google.protobuf.Timestamp
 	69,  // 53: pawl.api.v1.WaitReason.remedy:type_name -> pawl.api.v1.Remedy
-	2,   // 54: pawl.api.v1.Remedy.actions:type_name -> pawl.api.v1.ResolveCallRequest.Action
-	93,  // 55: pawl.api.v1.InspectExecutionRequest.read:type_name -> pawl.api.v1.Read
-	4,   // 56: pawl.api.v1.InspectExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	90,  // 57: pawl.api.v1.InspectExecutionResponse.now:type_name -> google.protobuf.Timestamp
-	94,  // 58: pawl.api.v1.InspectExecutionResponse.tasks:type_name -> pawl.api.v1.Task
-	74,  // 59: pawl.api.v1.InspectExecutionResponse.folds:type_name -> pawl.api.v1.Fold
-	68,  // 60: pawl.api.v1.InspectExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
-	75,  // 61: pawl.api.v1.InspectExecutionResponse.interventions:type_name -> pawl.api.v1.Intervention
-	5,   // 62: pawl.api.v1.InspectExecutionResponse.unread_messages:type_name -> pawl.api.v1.UnreadMessage
-	72,  // 63: pawl.api.v1.InspectExecutionResponse.batches:type_name -> pawl.api.v1.Batch
-	99,  // 64: pawl.api.v1.Batch.branch:type_name -> pawl.api.v1.BranchLevel
-	73,  // 65: pawl.api.v1.Batch.items:type_name -> pawl.api.v1.BatchItem
-	96,  // 66: pawl.api.v1.BatchItem.status:type_name -> pawl.api.v1.Task.Status
-	89,  // 67: pawl.api.v1.Fold.counts:type_name -> pawl.api.v1.Fold.CountsEntry
-	90,  // 68: pawl.api.v1.Intervention.time:type_name -> google.protobuf.Timestamp
-	77,  // 69: pawl.api.v1.SessionRequest.starts:type_name -> pawl.api.v1.SessionStart
-	78,  // 70: pawl.api.v1.SessionRequest.waits:type_name -> pawl.api.v1.SessionWait
-	6,   // 71: pawl.api.v1.SessionStart.start:type_name -> pawl.api.v1.StartExecutionRequest
-	80,  // 72: pawl.api.v1.SessionResponse.started:type_name -> pawl.api.v1.SessionStarted
-	81,  // 73: pawl.api.v1.SessionResponse.ended:type_name -> pawl.api.v1.SessionEnded
-	95,  // 74: pawl.api.v1.SessionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
-	98,  // 75: pawl.api.v1.SessionStarted.error:type_name -> pawl.api.v1.ErrorDetail
-	0,   // 76: pawl.api.v1.SessionEnded.status:type_name -> pawl.api.v1.Execution.Status
-	98,  // 77: pawl.api.v1.SessionEnded.error:type_name -> pawl.api.v1.ErrorDetail
-	90,  // 78: pawl.api.v1.ExportExecutionsResponse.left:type_name -> google.protobuf.Timestamp
-	6,   // 79: pawl.api.v1.ExecutionService.Start:input_type -> pawl.api.v1.StartExecutionRequest
-	8,   // 80: pawl.api.v1.ExecutionService.Get:input_type -> pawl.api.v1.GetExecutionRequest
-	11,  // 81: pawl.api.v1.ExecutionService.Find:input_type -> pawl.api.v1.FindExecutionRequest
-	13,  // 82: pawl.api.v1.ExecutionService.List:input_type -> pawl.api.v1.ListExecutionsRequest
-	18,  // 83: pawl.api.v1.ExecutionService.StartAndWait:input_type -> pawl.api.v1.StartAndWaitRequest
-	16,  // 84: pawl.api.v1.ExecutionService.Wait:input_type -> pawl.api.v1.WaitExecutionRequest
-	82,  // 85: pawl.api.v1.ExecutionService.Export:input_type -> pawl.api.v1.ExportExecutionsRequest
-	20,  // 86: pawl.api.v1.ExecutionService.Watch:input_type -> pawl.api.v1.WatchExecutionRequest
-	100, // 87: pawl.api.v1.ExecutionService.Stream:input_type -> pawl.api.v1.StreamExecutionRequest
-	23,  // 88: pawl.api.v1.ExecutionService.Signal:input_type -> pawl.api.v1.SignalExecutionRequest
-	25,  // 89: pawl.api.v1.ExecutionService.PushMessage:input_type -> pawl.api.v1.PushMessageRequest
-	27,  // 90: pawl.api.v1.ExecutionService.Pause:input_type -> pawl.api.v1.PauseExecutionRequest
-	29,  // 91: pawl.api.v1.ExecutionService.Resume:input_type -> pawl.api.v1.ResumeExecutionRequest
-	31,  // 92: pawl.api.v1.ExecutionService.Terminate:input_type -> pawl.api.v1.TerminateExecutionRequest
-	37,  // 93: pawl.api.v1.ExecutionService.Cancel:input_type -> pawl.api.v1.CancelExecutionRequest
-	33,  // 94: pawl.api.v1.ExecutionService.Compensate:input_type -> pawl.api.v1.CompensateExecutionRequest
-	35,  // 95: pawl.api.v1.ExecutionService.ResolveCompensations:input_type -> pawl.api.v1.ResolveCompensationsRequest
-	39,  // 96: pawl.api.v1.ExecutionService.Restart:input_type -> pawl.api.v1.RestartExecutionRequest
-	41,  // 97: pawl.api.v1.ExecutionService.Retry:input_type -> pawl.api.v1.RetryExecutionRequest
-	43,  // 98: pawl.api.v1.ExecutionService.Resolve:input_type -> pawl.api.v1.ResolveCallRequest
-	45,  // 99: pawl.api.v1.ExecutionService.Rerun:input_type -> pawl.api.v1.RerunExecutionRequest
-	47,  // 100: pawl.api.v1.ExecutionService.Skip:input_type -> pawl.api.v1.SkipExecutionRequest
-	49,  // 101: pawl.api.v1.ExecutionService.Jump:input_type -> pawl.api.v1.JumpExecutionRequest
-	51,  // 102: pawl.api.v1.ExecutionService.Upgrade:input_type -> pawl.api.v1.UpgradeExecutionRequest
-	53,  // 103: pawl.api.v1.ExecutionService.SetVariables:input_type -> pawl.api.v1.SetExecutionVariablesRequest
-	55,  // 104: pawl.api.v1.ExecutionService.ResetCallbacks:input_type -> pawl.api.v1.ResetExecutionCallbacksRequest
-	57,  // 105: pawl.api.v1.ExecutionService.Decide:input_type -> pawl.api.v1.DecideExecutionRequest
-	59,  // 106: pawl.api.v1.ExecutionService.Delete:input_type -> pawl.api.v1.DeleteExecutionRequest
-	61,  // 107: pawl.api.v1.ExecutionService.DeleteTree:input_type -> pawl.api.v1.DeleteExecutionTreeRequest
-	63,  // 108: pawl.api.v1.ExecutionService.Bulk:input_type -> pawl.api.v1.BulkExecutionsRequest
-	66,  // 109: pawl.api.v1.ExecutionService.Explain:input_type -> pawl.api.v1.ExplainExecutionRequest
-	70,  // 110: pawl.api.v1.ExecutionService.Inspect:input_type -> pawl.api.v1.InspectExecutionRequest
-	76,  // 111: pawl.api.v1.ExecutionService.Session:input_type -> pawl.api.v1.SessionRequest
-	7,   // 112: pawl.api.v1.ExecutionService.Start:output_type -> pawl.api.v1.StartExecutionResponse
-	9,   // 113: pawl.api.v1.ExecutionService.Get:output_type -> pawl.api.v1.GetExecutionResponse
-	12,  // 114: pawl.api.v1.ExecutionService.Find:output_type -> pawl.api.v1.FindExecutionResponse
-	14,  // 115: pawl.api.v1.ExecutionService.List:output_type -> pawl.api.v1.ListExecutionsResponse
-	19,  // 116: pawl.api.v1.ExecutionService.StartAndWait:output_type -> pawl.api.v1.StartAndWaitResponse
-	17,  // 117: pawl.api.v1.ExecutionService.Wait:output_type -> pawl.api.v1.WaitExecutionResponse
-	83,  // 118: pawl.api.v1.ExecutionService.Export:output_type -> pawl.api.v1.ExportExecutionsResponse
-	21,  // 119: pawl.api.v1.ExecutionService.Watch:output_type -> pawl.api.v1.WatchExecutionResponse
-	101, // 120: pawl.api.v1.ExecutionService.Stream:output_type -> pawl.api.v1.StreamExecutionResponse
-	24,  // 121: pawl.api.v1.ExecutionService.Signal:output_type -> pawl.api.v1.SignalExecutionResponse
-	26,  // 122: pawl.api.v1.ExecutionService.PushMessage:output_type -> pawl.api.v1.PushMessageResponse
-	28,  // 123: pawl.api.v1.ExecutionService.Pause:output_type -> pawl.api.v1.PauseExecutionResponse
-	30,  // 124: pawl.api.v1.ExecutionService.Resume:output_type -> pawl.api.v1.ResumeExecutionResponse
-	32,  // 125: pawl.api.v1.ExecutionService.Terminate:output_type -> pawl.api.v1.TerminateExecutionResponse
-	38,  // 126: pawl.api.v1.ExecutionService.Cancel:output_type -> pawl.api.v1.CancelExecutionResponse
-	34,  // 127: pawl.api.v1.ExecutionService.Compensate:output_type -> pawl.api.v1.CompensateExecutionResponse
-	36,  // 128: pawl.api.v1.ExecutionService.ResolveCompensations:output_type -> pawl.api.v1.ResolveCompensationsResponse
-	40,  // 129: pawl.api.v1.ExecutionService.Restart:output_type -> pawl.api.v1.RestartExecutionResponse
-	42,  // 130: pawl.api.v1.ExecutionService.Retry:output_type -> pawl.api.v1.RetryExecutionResponse
-	44,  // 131: pawl.api.v1.ExecutionService.Resolve:output_type -> pawl.api.v1.ResolveCallResponse
-	46,  // 132: pawl.api.v1.ExecutionService.Rerun:output_type -> pawl.api.v1.RerunExecutionResponse
-	48,  // 133: pawl.api.v1.ExecutionService.Skip:output_type -> pawl.api.v1.SkipExecutionResponse
-	50,  // 134: pawl.api.v1.ExecutionService.Jump:output_type -> pawl.api.v1.JumpExecutionResponse
-	52,  // 135: pawl.api.v1.ExecutionService.Upgrade:output_type -> pawl.api.v1.UpgradeExecutionResponse
-	54,  // 136: pawl.api.v1.ExecutionService.SetVariables:output_type -> pawl.api.v1.SetExecutionVariablesResponse
-	56,  // 137: pawl.api.v1.ExecutionService.ResetCallbacks:output_type -> pawl.api.v1.ResetExecutionCallbacksResponse
-	58,  // 138: pawl.api.v1.ExecutionService.Decide:output_type -> pawl.api.v1.DecideExecutionResponse
-	60,  // 139: pawl.api.v1.ExecutionService.Delete:output_type -> pawl.api.v1.DeleteExecutionResponse
-	62,  // 140: pawl.api.v1.ExecutionService.DeleteTree:output_type -> pawl.api.v1.DeleteExecutionTreeResponse
-	64,  // 141: pawl.api.v1.ExecutionService.Bulk:output_type -> pawl.api.v1.BulkExecutionsResponse
-	67,  // 142: pawl.api.v1.ExecutionService.Explain:output_type -> pawl.api.v1.ExplainExecutionResponse
-	71,  // 143: pawl.api.v1.ExecutionService.Inspect:output_type -> pawl.api.v1.InspectExecutionResponse
-	79,  // 144: pawl.api.v1.ExecutionService.Session:output_type -> pawl.api.v1.SessionResponse
-	112, // [112:145] is the sub-list for method output_type
-	79,  // [79:112] is the sub-list for method input_type
-	79,  // [79:79] is the sub-list for extension type_name
-	79,  // [79:79] is the sub-list for extension extendee
-	0,   // [0:79] is the sub-list for field type_name
+	99,  // 54: pawl.api.v1.WaitReason.advice:type_name -> pawl.api.v1.Advice
+	2,   // 55: pawl.api.v1.Remedy.actions:type_name -> pawl.api.v1.ResolveCallRequest.Action
+	93,  // 56: pawl.api.v1.InspectExecutionRequest.read:type_name -> pawl.api.v1.Read
+	4,   // 57: pawl.api.v1.InspectExecutionResponse.execution:type_name -> pawl.api.v1.Execution
+	90,  // 58: pawl.api.v1.InspectExecutionResponse.now:type_name -> google.protobuf.Timestamp
+	94,  // 59: pawl.api.v1.InspectExecutionResponse.tasks:type_name -> pawl.api.v1.Task
+	74,  // 60: pawl.api.v1.InspectExecutionResponse.folds:type_name -> pawl.api.v1.Fold
+	68,  // 61: pawl.api.v1.InspectExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
+	75,  // 62: pawl.api.v1.InspectExecutionResponse.interventions:type_name -> pawl.api.v1.Intervention
+	5,   // 63: pawl.api.v1.InspectExecutionResponse.unread_messages:type_name -> pawl.api.v1.UnreadMessage
+	72,  // 64: pawl.api.v1.InspectExecutionResponse.batches:type_name -> pawl.api.v1.Batch
+	100, // 65: pawl.api.v1.Batch.branch:type_name -> pawl.api.v1.BranchLevel
+	73,  // 66: pawl.api.v1.Batch.items:type_name -> pawl.api.v1.BatchItem
+	96,  // 67: pawl.api.v1.BatchItem.status:type_name -> pawl.api.v1.Task.Status
+	89,  // 68: pawl.api.v1.Fold.counts:type_name -> pawl.api.v1.Fold.CountsEntry
+	90,  // 69: pawl.api.v1.Intervention.time:type_name -> google.protobuf.Timestamp
+	77,  // 70: pawl.api.v1.SessionRequest.starts:type_name -> pawl.api.v1.SessionStart
+	78,  // 71: pawl.api.v1.SessionRequest.waits:type_name -> pawl.api.v1.SessionWait
+	6,   // 72: pawl.api.v1.SessionStart.start:type_name -> pawl.api.v1.StartExecutionRequest
+	80,  // 73: pawl.api.v1.SessionResponse.started:type_name -> pawl.api.v1.SessionStarted
+	81,  // 74: pawl.api.v1.SessionResponse.ended:type_name -> pawl.api.v1.SessionEnded
+	95,  // 75: pawl.api.v1.SessionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
+	98,  // 76: pawl.api.v1.SessionStarted.error:type_name -> pawl.api.v1.ErrorDetail
+	0,   // 77: pawl.api.v1.SessionEnded.status:type_name -> pawl.api.v1.Execution.Status
+	98,  // 78: pawl.api.v1.SessionEnded.error:type_name -> pawl.api.v1.ErrorDetail
+	90,  // 79: pawl.api.v1.ExportExecutionsResponse.left:type_name -> google.protobuf.Timestamp
+	6,   // 80: pawl.api.v1.ExecutionService.Start:input_type -> pawl.api.v1.StartExecutionRequest
+	8,   // 81: pawl.api.v1.ExecutionService.Get:input_type -> pawl.api.v1.GetExecutionRequest
+	11,  // 82: pawl.api.v1.ExecutionService.Find:input_type -> pawl.api.v1.FindExecutionRequest
+	13,  // 83: pawl.api.v1.ExecutionService.List:input_type -> pawl.api.v1.ListExecutionsRequest
+	18,  // 84: pawl.api.v1.ExecutionService.StartAndWait:input_type -> pawl.api.v1.StartAndWaitRequest
+	16,  // 85: pawl.api.v1.ExecutionService.Wait:input_type -> pawl.api.v1.WaitExecutionRequest
+	82,  // 86: pawl.api.v1.ExecutionService.Export:input_type -> pawl.api.v1.ExportExecutionsRequest
+	20,  // 87: pawl.api.v1.ExecutionService.Watch:input_type -> pawl.api.v1.WatchExecutionRequest
+	101, // 88: pawl.api.v1.ExecutionService.Stream:input_type -> pawl.api.v1.StreamExecutionRequest
+	23,  // 89: pawl.api.v1.ExecutionService.Signal:input_type -> pawl.api.v1.SignalExecutionRequest
+	25,  // 90: pawl.api.v1.ExecutionService.PushMessage:input_type -> pawl.api.v1.PushMessageRequest
+	27,  // 91: pawl.api.v1.ExecutionService.Pause:input_type -> pawl.api.v1.PauseExecutionRequest
+	29,  // 92: pawl.api.v1.ExecutionService.Resume:input_type -> pawl.api.v1.ResumeExecutionRequest
+	31,  // 93: pawl.api.v1.ExecutionService.Terminate:input_type -> pawl.api.v1.TerminateExecutionRequest
+	37,  // 94: pawl.api.v1.ExecutionService.Cancel:input_type -> pawl.api.v1.CancelExecutionRequest
+	33,  // 95: pawl.api.v1.ExecutionService.Compensate:input_type -> pawl.api.v1.CompensateExecutionRequest
+	35,  // 96: pawl.api.v1.ExecutionService.ResolveCompensations:input_type -> pawl.api.v1.ResolveCompensationsRequest
+	39,  // 97: pawl.api.v1.ExecutionService.Restart:input_type -> pawl.api.v1.RestartExecutionRequest
+	41,  // 98: pawl.api.v1.ExecutionService.Retry:input_type -> pawl.api.v1.RetryExecutionRequest
+	43,  // 99: pawl.api.v1.ExecutionService.Resolve:input_type -> pawl.api.v1.ResolveCallRequest
+	45,  // 100: pawl.api.v1.ExecutionService.Rerun:input_type -> pawl.api.v1.RerunExecutionRequest
+	47,  // 101: pawl.api.v1.ExecutionService.Skip:input_type -> pawl.api.v1.SkipExecutionRequest
+	49,  // 102: pawl.api.v1.ExecutionService.Jump:input_type -> pawl.api.v1.JumpExecutionRequest
+	51,  // 103: pawl.api.v1.ExecutionService.Upgrade:input_type -> pawl.api.v1.UpgradeExecutionRequest
+	53,  // 104: pawl.api.v1.ExecutionService.SetVariables:input_type -> pawl.api.v1.SetExecutionVariablesRequest
+	55,  // 105: pawl.api.v1.ExecutionService.ResetCallbacks:input_type -> pawl.api.v1.ResetExecutionCallbacksRequest
+	57,  // 106: pawl.api.v1.ExecutionService.Decide:input_type -> pawl.api.v1.DecideExecutionRequest
+	59,  // 107: pawl.api.v1.ExecutionService.Delete:input_type -> pawl.api.v1.DeleteExecutionRequest
+	61,  // 108: pawl.api.v1.ExecutionService.DeleteTree:input_type -> pawl.api.v1.DeleteExecutionTreeRequest
+	63,  // 109: pawl.api.v1.ExecutionService.Bulk:input_type -> pawl.api.v1.BulkExecutionsRequest
+	66,  // 110: pawl.api.v1.ExecutionService.Explain:input_type -> pawl.api.v1.ExplainExecutionRequest
+	70,  // 111: pawl.api.v1.ExecutionService.Inspect:input_type -> pawl.api.v1.InspectExecutionRequest
+	76,  // 112: pawl.api.v1.ExecutionService.Session:input_type -> pawl.api.v1.SessionRequest
+	7,   // 113: pawl.api.v1.ExecutionService.Start:output_type -> pawl.api.v1.StartExecutionResponse
+	9,   // 114: pawl.api.v1.ExecutionService.Get:output_type -> pawl.api.v1.GetExecutionResponse
+	12,  // 115: pawl.api.v1.ExecutionService.Find:output_type -> pawl.api.v1.FindExecutionResponse
+	14,  // 116: pawl.api.v1.ExecutionService.List:output_type -> pawl.api.v1.ListExecutionsResponse
+	19,  // 117: pawl.api.v1.ExecutionService.StartAndWait:output_type -> pawl.api.v1.StartAndWaitResponse
+	17,  // 118: pawl.api.v1.ExecutionService.Wait:output_type -> pawl.api.v1.WaitExecutionResponse
+	83,  // 119: pawl.api.v1.ExecutionService.Export:output_type -> pawl.api.v1.ExportExecutionsResponse
+	21,  // 120: pawl.api.v1.ExecutionService.Watch:output_type -> pawl.api.v1.WatchExecutionResponse
+	102, // 121: pawl.api.v1.ExecutionService.Stream:output_type -> pawl.api.v1.StreamExecutionResponse
+	24,  // 122: pawl.api.v1.ExecutionService.Signal:output_type -> pawl.api.v1.SignalExecutionResponse
+	26,  // 123: pawl.api.v1.ExecutionService.PushMessage:output_type -> pawl.api.v1.PushMessageResponse
+	28,  // 124: pawl.api.v1.ExecutionService.Pause:output_type -> pawl.api.v1.PauseExecutionResponse
+	30,  // 125: pawl.api.v1.ExecutionService.Resume:output_type -> pawl.api.v1.ResumeExecutionResponse
+	32,  // 126: pawl.api.v1.ExecutionService.Terminate:output_type -> pawl.api.v1.TerminateExecutionResponse
+	38,  // 127: pawl.api.v1.ExecutionService.Cancel:output_type -> pawl.api.v1.CancelExecutionResponse
+	34,  // 128: pawl.api.v1.ExecutionService.Compensate:output_type -> pawl.api.v1.CompensateExecutionResponse
+	36,  // 129: pawl.api.v1.ExecutionService.ResolveCompensations:output_type -> pawl.api.v1.ResolveCompensationsResponse
+	40,  // 130: pawl.api.v1.ExecutionService.Restart:output_type -> pawl.api.v1.RestartExecutionResponse
+	42,  // 131: pawl.api.v1.ExecutionService.Retry:output_type -> pawl.api.v1.RetryExecutionResponse
+	44,  // 132: pawl.api.v1.ExecutionService.Resolve:output_type -> pawl.api.v1.ResolveCallResponse
+	46,  // 133: pawl.api.v1.ExecutionService.Rerun:output_type -> pawl.api.v1.RerunExecutionResponse
+	48,  // 134: pawl.api.v1.ExecutionService.Skip:output_type -> pawl.api.v1.SkipExecutionResponse
+	50,  // 135: pawl.api.v1.ExecutionService.Jump:output_type -> pawl.api.v1.JumpExecutionResponse
+	52,  // 136: pawl.api.v1.ExecutionService.Upgrade:output_type -> pawl.api.v1.UpgradeExecutionResponse
+	54,  // 137: pawl.api.v1.ExecutionService.SetVariables:output_type -> pawl.api.v1.SetExecutionVariablesResponse
+	56,  // 138: pawl.api.v1.ExecutionService.ResetCallbacks:output_type -> pawl.api.v1.ResetExecutionCallbacksResponse
+	58,  // 139: pawl.api.v1.ExecutionService.Decide:output_type -> pawl.api.v1.DecideExecutionResponse
+	60,  // 140: pawl.api.v1.ExecutionService.Delete:output_type -> pawl.api.v1.DeleteExecutionResponse
+	62,  // 141: pawl.api.v1.ExecutionService.DeleteTree:output_type -> pawl.api.v1.DeleteExecutionTreeResponse
+	64,  // 142: pawl.api.v1.ExecutionService.Bulk:output_type -> pawl.api.v1.BulkExecutionsResponse
+	67,  // 143: pawl.api.v1.ExecutionService.Explain:output_type -> pawl.api.v1.ExplainExecutionResponse
+	71,  // 144: pawl.api.v1.ExecutionService.Inspect:output_type -> pawl.api.v1.InspectExecutionResponse
+	79,  // 145: pawl.api.v1.ExecutionService.Session:output_type -> pawl.api.v1.SessionResponse
+	113, // [113:146] is the sub-list for method output_type
+	80,  // [80:113] is the sub-list for method input_type
+	80,  // [80:80] is the sub-list for extension type_name
+	80,  // [80:80] is the sub-list for extension extendee
+	0,   // [0:80] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_execution_proto_init() }
@@ -8204,6 +8288,7 @@ func file_pawl_api_v1_execution_proto_init() {
 	file_pawl_api_v1_repair_proto_init()
 	file_pawl_api_v1_stream_proto_init()
 	file_pawl_api_v1_task_proto_init()
+	file_pawl_api_v1_execution_proto_msgTypes[64].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

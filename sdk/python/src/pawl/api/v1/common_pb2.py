@@ -25,7 +25,7 @@ _sym_db = _symbol_database.Default()
 from pawl.api.v1 import repair_pb2 as pawl_dot_api_dot_v1_dot_repair__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x18pawl/api/v1/common.proto\x12\x0bpawl.api.v1\x1a\x18pawl/api/v1/repair.proto\"x\n\x04Read\x12\x32\n\x0b\x63onsistency\x18\x01 \x01(\x0e\x32\x1d.pawl.api.v1.Read.Consistency\x12\x10\n\x08\x61t_least\x18\x02 \x01(\t\"*\n\x0b\x43onsistency\x12\x10\n\x0cLINEARIZABLE\x10\x00\x12\t\n\x05STALE\x10\x01\"\x9e\x02\n\x0b\x45rrorDetail\x12\x0c\n\x04\x63ode\x18\x01 \x01(\t\x12\r\n\x05\x66ield\x18\x02 \x01(\t\x12&\n\x08problems\x18\x03 \x03(\x0b\x32\x14.pawl.api.v1.Problem\x12\x14\n\x0c\x65xecution_id\x18\x04 \x01(\t\x12\x0f\n\x07task_id\x18\x05 \x01(\t\x12\x11\n\tgot_lease\x18\x06 \x01(\x04\x12\x12\n\nwant_lease\x18\x07 \x01(\x04\x12\x1a\n\x12retry_after_millis\x18\x08 \x01(\x03\x12\x16\n\x0eleader_address\x18\t \x01(\t\x12\x10\n\x08\x64\x65\x66inite\x18\n \x01(\x08\x12\x0f\n\x07message\x18\x0b \x01(\t\x12%\n\x04plan\x18\x0c \x01(\x0b\x32\x17.pawl.api.v1.RepairPlan\"(\n\x07Problem\x12\x0c\n\x04path\x18\x01 \x01(\t\x12\x0f\n\x07message\x18\x02 \x01(\t\"5\n\x0bGoElsewhere\x12\x0e\n\x06reason\x18\x01 \x01(\t\x12\x16\n\x0eleader_address\x18\x02 \x01(\tB4Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x18pawl/api/v1/common.proto\x12\x0bpawl.api.v1\x1a\x18pawl/api/v1/repair.proto\"x\n\x04Read\x12\x32\n\x0b\x63onsistency\x18\x01 \x01(\x0e\x32\x1d.pawl.api.v1.Read.Consistency\x12\x10\n\x08\x61t_least\x18\x02 \x01(\t\"*\n\x0b\x43onsistency\x12\x10\n\x0cLINEARIZABLE\x10\x00\x12\t\n\x05STALE\x10\x01\"\xc3\x02\n\x0b\x45rrorDetail\x12\x0c\n\x04\x63ode\x18\x01 \x01(\t\x12\r\n\x05\x66ield\x18\x02 \x01(\t\x12&\n\x08problems\x18\x03 \x03(\x0b\x32\x14.pawl.api.v1.Problem\x12\x14\n\x0c\x65xecution_id\x18\x04 \x01(\t\x12\x0f\n\x07task_id\x18\x05 \x01(\t\x12\x11\n\tgot_lease\x18\x06 \x01(\x04\x12\x12\n\nwant_lease\x18\x07 \x01(\x04\x12\x1a\n\x12retry_after_millis\x18\x08 \x01(\x03\x12\x16\n\x0eleader_address\x18\t \x01(\t\x12\x10\n\x08\x64\x65\x66inite\x18\n \x01(\x08\x12\x0f\n\x07message\x18\x0b \x01(\t\x12%\n\x04plan\x18\x0c \x01(\x0b\x32\x17.pawl.api.v1.RepairPlan\x12#\n\x06\x61\x64vice\x18\r \x03(\x0b\x32\x13.pawl.api.v1.Advice\"\xa3\x01\n\x06\x41\x64vice\x12\x11\n\tcondition\x18\x01 \x01(\t\x12\x11\n\toperation\x18\x02 \x01(\t\x12\x0e\n\x06target\x18\x03 \x01(\t\x12.\n\targuments\x18\x04 \x03(\x0b\x32\x1b.pawl.api.v1.AdviceArgument\x12\x11\n\tnamespace\x18\x05 \x01(\t\x12\x0f\n\x07\x63ommand\x18\x06 \x01(\t\x12\x0f\n\x07\x65xcerpt\x18\x07 \x01(\t\"Q\n\x0e\x41\x64viceArgument\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x12\n\x05value\x18\x02 \x01(\tH\x00\x88\x01\x01\x12\x13\n\x0bplaceholder\x18\x03 \x01(\tB\x08\n\x06_value\"(\n\x07Problem\x12\x0c\n\x04path\x18\x01 \x01(\t\x12\x0f\n\x07message\x18\x02 \x01(\t\"5\n\x0bGoElsewhere\x12\x0e\n\x06reason\x18\x01 \x01(\t\x12\x16\n\x0eleader_address\x18\x02 \x01(\tB4Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -38,9 +38,13 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_READ_CONSISTENCY']._serialized_start=145
   _globals['_READ_CONSISTENCY']._serialized_end=187
   _globals['_ERRORDETAIL']._serialized_start=190
-  _globals['_ERRORDETAIL']._serialized_end=476
-  _globals['_PROBLEM']._serialized_start=478
-  _globals['_PROBLEM']._serialized_end=518
-  _globals['_GOELSEWHERE']._serialized_start=520
-  _globals['_GOELSEWHERE']._serialized_end=573
+  _globals['_ERRORDETAIL']._serialized_end=513
+  _globals['_ADVICE']._serialized_start=516
+  _globals['_ADVICE']._serialized_end=679
+  _globals['_ADVICEARGUMENT']._serialized_start=681
+  _globals['_ADVICEARGUMENT']._serialized_end=762
+  _globals['_PROBLEM']._serialized_start=764
+  _globals['_PROBLEM']._serialized_end=804
+  _globals['_GOELSEWHERE']._serialized_start=806
+  _globals['_GOELSEWHERE']._serialized_end=859
 # @@protoc_insertion_point(module_scope)

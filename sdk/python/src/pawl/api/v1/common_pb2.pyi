@@ -22,7 +22,7 @@ class Read(_message.Message):
     def __init__(self, consistency: _Optional[_Union[Read.Consistency, str]] = ..., at_least: _Optional[str] = ...) -> None: ...
 
 class ErrorDetail(_message.Message):
-    __slots__ = ("code", "field", "problems", "execution_id", "task_id", "got_lease", "want_lease", "retry_after_millis", "leader_address", "definite", "message", "plan")
+    __slots__ = ("code", "field", "problems", "execution_id", "task_id", "got_lease", "want_lease", "retry_after_millis", "leader_address", "definite", "message", "plan", "advice")
     CODE_FIELD_NUMBER: _ClassVar[int]
     FIELD_FIELD_NUMBER: _ClassVar[int]
     PROBLEMS_FIELD_NUMBER: _ClassVar[int]
@@ -35,6 +35,7 @@ class ErrorDetail(_message.Message):
     DEFINITE_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     PLAN_FIELD_NUMBER: _ClassVar[int]
+    ADVICE_FIELD_NUMBER: _ClassVar[int]
     code: str
     field: str
     problems: _containers.RepeatedCompositeFieldContainer[Problem]
@@ -47,7 +48,36 @@ class ErrorDetail(_message.Message):
     definite: bool
     message: str
     plan: _repair_pb2.RepairPlan
-    def __init__(self, code: _Optional[str] = ..., field: _Optional[str] = ..., problems: _Optional[_Iterable[_Union[Problem, _Mapping]]] = ..., execution_id: _Optional[str] = ..., task_id: _Optional[str] = ..., got_lease: _Optional[int] = ..., want_lease: _Optional[int] = ..., retry_after_millis: _Optional[int] = ..., leader_address: _Optional[str] = ..., definite: bool = ..., message: _Optional[str] = ..., plan: _Optional[_Union[_repair_pb2.RepairPlan, _Mapping]] = ...) -> None: ...
+    advice: _containers.RepeatedCompositeFieldContainer[Advice]
+    def __init__(self, code: _Optional[str] = ..., field: _Optional[str] = ..., problems: _Optional[_Iterable[_Union[Problem, _Mapping]]] = ..., execution_id: _Optional[str] = ..., task_id: _Optional[str] = ..., got_lease: _Optional[int] = ..., want_lease: _Optional[int] = ..., retry_after_millis: _Optional[int] = ..., leader_address: _Optional[str] = ..., definite: bool = ..., message: _Optional[str] = ..., plan: _Optional[_Union[_repair_pb2.RepairPlan, _Mapping]] = ..., advice: _Optional[_Iterable[_Union[Advice, _Mapping]]] = ...) -> None: ...
+
+class Advice(_message.Message):
+    __slots__ = ("condition", "operation", "target", "arguments", "namespace", "command", "excerpt")
+    CONDITION_FIELD_NUMBER: _ClassVar[int]
+    OPERATION_FIELD_NUMBER: _ClassVar[int]
+    TARGET_FIELD_NUMBER: _ClassVar[int]
+    ARGUMENTS_FIELD_NUMBER: _ClassVar[int]
+    NAMESPACE_FIELD_NUMBER: _ClassVar[int]
+    COMMAND_FIELD_NUMBER: _ClassVar[int]
+    EXCERPT_FIELD_NUMBER: _ClassVar[int]
+    condition: str
+    operation: str
+    target: str
+    arguments: _containers.RepeatedCompositeFieldContainer[AdviceArgument]
+    namespace: str
+    command: str
+    excerpt: str
+    def __init__(self, condition: _Optional[str] = ..., operation: _Optional[str] = ..., target: _Optional[str] = ..., arguments: _Optional[_Iterable[_Union[AdviceArgument, _Mapping]]] = ..., namespace: _Optional[str] = ..., command: _Optional[str] = ..., excerpt: _Optional[str] = ...) -> None: ...
+
+class AdviceArgument(_message.Message):
+    __slots__ = ("name", "value", "placeholder")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    PLACEHOLDER_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    value: str
+    placeholder: str
+    def __init__(self, name: _Optional[str] = ..., value: _Optional[str] = ..., placeholder: _Optional[str] = ...) -> None: ...
 
 class Problem(_message.Message):
     __slots__ = ("path", "message")

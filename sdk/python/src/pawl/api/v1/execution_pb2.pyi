@@ -13,7 +13,7 @@ from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Map
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class Execution(_message.Message):
-    __slots__ = ("id", "definition", "version", "status", "reason", "created", "updated", "ended", "input", "output", "variables", "correlation", "priority", "key", "created_by", "parent_task_id", "failed_refs", "failed_task_id", "task_count", "unread_message_count", "failure_workflow_id", "failed_execution_id", "failure_workflow_error", "started_by", "function", "canceling", "superseded_by", "policy", "policy_key", "compensating", "compensated", "trace_id", "trace_url", "stalled", "stall_reason", "failed_compensations", "changed_arguments", "context", "stall_error", "delayed_until", "entity", "entity_key", "request_function", "request_target_id", "parked_calls", "unknown_outcomes", "assumed_retries", "different_inputs", "remaining_effects", "undelivered_calls", "uncertain_calls", "build", "earlier_round_compensations", "forward_only", "stalled_at", "blocking_stall")
+    __slots__ = ("id", "definition", "version", "status", "reason", "created", "updated", "ended", "input", "output", "variables", "correlation", "priority", "key", "created_by", "parent_task_id", "failed_refs", "failed_task_id", "task_count", "unread_message_count", "failure_workflow_id", "failed_execution_id", "failure_workflow_error", "started_by", "function", "canceling", "superseded_by", "policy", "policy_key", "compensating", "compensated", "trace_id", "trace_url", "stalled", "stall_reason", "failed_compensations", "changed_arguments", "context", "stall_error", "delayed_until", "entity", "entity_key", "request_function", "request_target_id", "parked_calls", "unknown_outcomes", "assumed_retries", "different_inputs", "remaining_effects", "undelivered_calls", "uncertain_calls", "build", "earlier_round_compensations", "forward_only", "stalled_at", "blocking_stall", "canceled")
     class Status(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         STATUS_UNSPECIFIED: _ClassVar[Execution.Status]
@@ -93,6 +93,7 @@ class Execution(_message.Message):
     FORWARD_ONLY_FIELD_NUMBER: _ClassVar[int]
     STALLED_AT_FIELD_NUMBER: _ClassVar[int]
     BLOCKING_STALL_FIELD_NUMBER: _ClassVar[int]
+    CANCELED_FIELD_NUMBER: _ClassVar[int]
     id: str
     definition: str
     version: int
@@ -149,7 +150,8 @@ class Execution(_message.Message):
     forward_only: bool
     stalled_at: str
     blocking_stall: str
-    def __init__(self, id: _Optional[str] = ..., definition: _Optional[str] = ..., version: _Optional[int] = ..., status: _Optional[_Union[Execution.Status, str]] = ..., reason: _Optional[str] = ..., created: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., updated: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., ended: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., input: _Optional[str] = ..., output: _Optional[str] = ..., variables: _Optional[str] = ..., correlation: _Optional[str] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., created_by: _Optional[str] = ..., parent_task_id: _Optional[str] = ..., failed_refs: _Optional[_Iterable[str]] = ..., failed_task_id: _Optional[str] = ..., task_count: _Optional[int] = ..., unread_message_count: _Optional[int] = ..., failure_workflow_id: _Optional[str] = ..., failed_execution_id: _Optional[str] = ..., failure_workflow_error: _Optional[str] = ..., started_by: _Optional[str] = ..., function: bool = ..., canceling: bool = ..., superseded_by: _Optional[str] = ..., policy: _Optional[str] = ..., policy_key: _Optional[str] = ..., compensating: bool = ..., compensated: bool = ..., trace_id: _Optional[str] = ..., trace_url: _Optional[str] = ..., stalled: bool = ..., stall_reason: _Optional[str] = ..., failed_compensations: _Optional[int] = ..., changed_arguments: _Optional[_Iterable[str]] = ..., context: _Optional[_Mapping[str, str]] = ..., stall_error: _Optional[str] = ..., delayed_until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., entity: _Optional[str] = ..., entity_key: _Optional[str] = ..., request_function: _Optional[str] = ..., request_target_id: _Optional[str] = ..., parked_calls: _Optional[int] = ..., unknown_outcomes: _Optional[int] = ..., assumed_retries: _Optional[int] = ..., different_inputs: _Optional[int] = ..., remaining_effects: _Optional[int] = ..., undelivered_calls: _Optional[int] = ..., uncertain_calls: _Optional[_Iterable[_Union[_call_pb2.UncertainCall, _Mapping]]] = ..., build: _Optional[str] = ..., earlier_round_compensations: _Optional[int] = ..., forward_only: bool = ..., stalled_at: _Optional[str] = ..., blocking_stall: _Optional[str] = ...) -> None: ...
+    canceled: bool
+    def __init__(self, id: _Optional[str] = ..., definition: _Optional[str] = ..., version: _Optional[int] = ..., status: _Optional[_Union[Execution.Status, str]] = ..., reason: _Optional[str] = ..., created: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., updated: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., ended: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., input: _Optional[str] = ..., output: _Optional[str] = ..., variables: _Optional[str] = ..., correlation: _Optional[str] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., created_by: _Optional[str] = ..., parent_task_id: _Optional[str] = ..., failed_refs: _Optional[_Iterable[str]] = ..., failed_task_id: _Optional[str] = ..., task_count: _Optional[int] = ..., unread_message_count: _Optional[int] = ..., failure_workflow_id: _Optional[str] = ..., failed_execution_id: _Optional[str] = ..., failure_workflow_error: _Optional[str] = ..., started_by: _Optional[str] = ..., function: bool = ..., canceling: bool = ..., superseded_by: _Optional[str] = ..., policy: _Optional[str] = ..., policy_key: _Optional[str] = ..., compensating: bool = ..., compensated: bool = ..., trace_id: _Optional[str] = ..., trace_url: _Optional[str] = ..., stalled: bool = ..., stall_reason: _Optional[str] = ..., failed_compensations: _Optional[int] = ..., changed_arguments: _Optional[_Iterable[str]] = ..., context: _Optional[_Mapping[str, str]] = ..., stall_error: _Optional[str] = ..., delayed_until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., entity: _Optional[str] = ..., entity_key: _Optional[str] = ..., request_function: _Optional[str] = ..., request_target_id: _Optional[str] = ..., parked_calls: _Optional[int] = ..., unknown_outcomes: _Optional[int] = ..., assumed_retries: _Optional[int] = ..., different_inputs: _Optional[int] = ..., remaining_effects: _Optional[int] = ..., undelivered_calls: _Optional[int] = ..., uncertain_calls: _Optional[_Iterable[_Union[_call_pb2.UncertainCall, _Mapping]]] = ..., build: _Optional[str] = ..., earlier_round_compensations: _Optional[int] = ..., forward_only: bool = ..., stalled_at: _Optional[str] = ..., blocking_stall: _Optional[str] = ..., canceled: bool = ...) -> None: ...
 
 class UnreadMessage(_message.Message):
     __slots__ = ("id", "received", "body", "name", "request_execution_id")
@@ -771,10 +773,12 @@ class ResolveCallRequest(_message.Message):
     def __init__(self, execution_id: _Optional[str] = ..., call: _Optional[str] = ..., action: _Optional[_Union[ResolveCallRequest.Action, str]] = ..., result: _Optional[str] = ..., error: _Optional[str] = ..., reason: _Optional[str] = ..., request_id: _Optional[str] = ..., dry_run: bool = ...) -> None: ...
 
 class ResolveCallResponse(_message.Message):
-    __slots__ = ("position",)
+    __slots__ = ("position", "warning")
     POSITION_FIELD_NUMBER: _ClassVar[int]
+    WARNING_FIELD_NUMBER: _ClassVar[int]
     position: str
-    def __init__(self, position: _Optional[str] = ...) -> None: ...
+    warning: str
+    def __init__(self, position: _Optional[str] = ..., warning: _Optional[str] = ...) -> None: ...
 
 class RerunExecutionRequest(_message.Message):
     __slots__ = ("execution_id", "task_id", "task_input", "workflow_input", "correlation", "request_id", "reason", "dry_run", "result", "confirm", "require_confirmation", "discard_messages", "all_later", "build")
@@ -1090,16 +1094,18 @@ class BulkExecutionsResponse(_message.Message):
     def __init__(self, results: _Optional[_Iterable[_Union[BulkResult, _Mapping]]] = ..., position: _Optional[str] = ...) -> None: ...
 
 class BulkResult(_message.Message):
-    __slots__ = ("execution_id", "error", "warning", "plan")
+    __slots__ = ("execution_id", "error", "warning", "plan", "skipped_calls")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     ERROR_FIELD_NUMBER: _ClassVar[int]
     WARNING_FIELD_NUMBER: _ClassVar[int]
     PLAN_FIELD_NUMBER: _ClassVar[int]
+    SKIPPED_CALLS_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     error: _common_pb2.ErrorDetail
     warning: str
     plan: _repair_pb2.RepairPlan
-    def __init__(self, execution_id: _Optional[str] = ..., error: _Optional[_Union[_common_pb2.ErrorDetail, _Mapping]] = ..., warning: _Optional[str] = ..., plan: _Optional[_Union[_repair_pb2.RepairPlan, _Mapping]] = ...) -> None: ...
+    skipped_calls: bool
+    def __init__(self, execution_id: _Optional[str] = ..., error: _Optional[_Union[_common_pb2.ErrorDetail, _Mapping]] = ..., warning: _Optional[str] = ..., plan: _Optional[_Union[_repair_pb2.RepairPlan, _Mapping]] = ..., skipped_calls: bool = ...) -> None: ...
 
 class ExplainExecutionRequest(_message.Message):
     __slots__ = ("id", "read", "ref")
@@ -1124,7 +1130,7 @@ class ExplainExecutionResponse(_message.Message):
     def __init__(self, status: _Optional[_Union[Execution.Status, str]] = ..., reasons: _Optional[_Iterable[_Union[WaitReason, _Mapping]]] = ..., position: _Optional[str] = ..., more: bool = ...) -> None: ...
 
 class WaitReason(_message.Message):
-    __slots__ = ("task_id", "ref", "kind", "text", "depth", "until", "count", "queue", "task_type", "of", "names", "policy", "key", "remedy", "location")
+    __slots__ = ("task_id", "ref", "kind", "text", "depth", "until", "count", "queue", "task_type", "of", "names", "policy", "key", "remedy", "location", "advice", "summary", "details", "last_error")
     TASK_ID_FIELD_NUMBER: _ClassVar[int]
     REF_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
@@ -1140,6 +1146,10 @@ class WaitReason(_message.Message):
     KEY_FIELD_NUMBER: _ClassVar[int]
     REMEDY_FIELD_NUMBER: _ClassVar[int]
     LOCATION_FIELD_NUMBER: _ClassVar[int]
+    ADVICE_FIELD_NUMBER: _ClassVar[int]
+    SUMMARY_FIELD_NUMBER: _ClassVar[int]
+    DETAILS_FIELD_NUMBER: _ClassVar[int]
+    LAST_ERROR_FIELD_NUMBER: _ClassVar[int]
     task_id: str
     ref: str
     kind: str
@@ -1155,10 +1165,14 @@ class WaitReason(_message.Message):
     key: str
     remedy: Remedy
     location: str
-    def __init__(self, task_id: _Optional[str] = ..., ref: _Optional[str] = ..., kind: _Optional[str] = ..., text: _Optional[str] = ..., depth: _Optional[int] = ..., until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., count: _Optional[int] = ..., queue: _Optional[str] = ..., task_type: _Optional[str] = ..., of: _Optional[_Iterable[str]] = ..., names: _Optional[_Iterable[str]] = ..., policy: _Optional[str] = ..., key: _Optional[str] = ..., remedy: _Optional[_Union[Remedy, _Mapping]] = ..., location: _Optional[str] = ...) -> None: ...
+    advice: _containers.RepeatedCompositeFieldContainer[_common_pb2.Advice]
+    summary: str
+    details: str
+    last_error: str
+    def __init__(self, task_id: _Optional[str] = ..., ref: _Optional[str] = ..., kind: _Optional[str] = ..., text: _Optional[str] = ..., depth: _Optional[int] = ..., until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., count: _Optional[int] = ..., queue: _Optional[str] = ..., task_type: _Optional[str] = ..., of: _Optional[_Iterable[str]] = ..., names: _Optional[_Iterable[str]] = ..., policy: _Optional[str] = ..., key: _Optional[str] = ..., remedy: _Optional[_Union[Remedy, _Mapping]] = ..., location: _Optional[str] = ..., advice: _Optional[_Iterable[_Union[_common_pb2.Advice, _Mapping]]] = ..., summary: _Optional[str] = ..., details: _Optional[str] = ..., last_error: _Optional[str] = ...) -> None: ...
 
 class Remedy(_message.Message):
-    __slots__ = ("execution_id", "definition", "call", "name", "retry", "actions", "idempotency_key", "error")
+    __slots__ = ("execution_id", "definition", "call", "name", "retry", "actions", "idempotency_key", "error", "call_id")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     DEFINITION_FIELD_NUMBER: _ClassVar[int]
     CALL_FIELD_NUMBER: _ClassVar[int]
@@ -1167,6 +1181,7 @@ class Remedy(_message.Message):
     ACTIONS_FIELD_NUMBER: _ClassVar[int]
     IDEMPOTENCY_KEY_FIELD_NUMBER: _ClassVar[int]
     ERROR_FIELD_NUMBER: _ClassVar[int]
+    CALL_ID_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     definition: str
     call: str
@@ -1175,7 +1190,8 @@ class Remedy(_message.Message):
     actions: _containers.RepeatedScalarFieldContainer[ResolveCallRequest.Action]
     idempotency_key: str
     error: str
-    def __init__(self, execution_id: _Optional[str] = ..., definition: _Optional[str] = ..., call: _Optional[str] = ..., name: _Optional[str] = ..., retry: bool = ..., actions: _Optional[_Iterable[_Union[ResolveCallRequest.Action, str]]] = ..., idempotency_key: _Optional[str] = ..., error: _Optional[str] = ...) -> None: ...
+    call_id: str
+    def __init__(self, execution_id: _Optional[str] = ..., definition: _Optional[str] = ..., call: _Optional[str] = ..., name: _Optional[str] = ..., retry: bool = ..., actions: _Optional[_Iterable[_Union[ResolveCallRequest.Action, str]]] = ..., idempotency_key: _Optional[str] = ..., error: _Optional[str] = ..., call_id: _Optional[str] = ...) -> None: ...
 
 class InspectExecutionRequest(_message.Message):
     __slots__ = ("execution_id", "read")

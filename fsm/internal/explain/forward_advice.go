@@ -1,0 +1,156 @@
+package explain
+
+import (
+	"slices"
+
+	"github.com/pawlhq/pawl/fsm/advice"
+	"github.com/pawlhq/pawl/fsm/command"
+	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/internal/build"
+	"github.com/pawlhq/pawl/fsm/internal/deploy"
+	"github.com/pawlhq/pawl/fsm/internal/dispatch"
+	"github.com/pawlhq/pawl/fsm/internal/effects"
+	"github.com/pawlhq/pawl/fsm/internal/function"
+	"github.com/pawlhq/pawl/fsm/internal/state"
+	"github.com/pawlhq/pawl/fsm/types"
+)
+
+// offer returns the sentence that recommends an action under a condition.
+func (m *Remedy) offer(condition string, action command.Resolution) advice.Text {
+	return advice.Join(" If ", condition, ", run ", action.Advice(m.CallID).If(condition), ".")
+}
+
+// stallDetails returns the sentences that follow the summary of a forward-only execution's stall.
+func (x *Explainer) stallDetails(e *state.Execution, t *state.Task, m *Remedy) (text advice.Text) {
+	if e.Due.At != 0 && !e.Stopping() && !e.Compensating() {
+		text = advice.Join("Its time limit expires", x.in(e.Due.At), ", and it then compensates. ")
+	}
+	if !m.Retry && x.S.CallOf(t).Call.Kind == def.CallChild && dispatch.IsMethodName(x.S, m.Name) {
+		text = advice.Join(text, "The entity's state lacks the changes of the unfinished method, and a supplied result does not add them. If you supply one, also correct the state with ",
+			advice.To("entity set", "").If("you have supplied a result"), ". ")
+	}
+	switch {
+	case m.Retry:
+		return advice.Join(text, x.buildOfFix(e), x.retryAdvice(e, t, m))
+	case function.IsParkedRepeat(e, t):
+		return advice.Join(text, x.repeatAdvice(e, t, m))
+	}
+	return advice.Join(text, "A retry skips it, because ", function.NeedsPerson(x.S, e, t), ". ", x.decisionAdvice(e, t, m))
+}
+
+// buildOfFix explains how fixed code reaches an execution that is pinned to a build. It is empty for any other.
+func (x *Explainer) buildOfFix(e *state.Execution) advice.Text {
+	switch {
+	case deploy.FollowsPromotions(x.S, e):
+		return promotionAdvice(e)
+	case build.UsesPlainQueues(e.Build()):
+		return advice.Text{}
+	}
+	newer := ""
+	if a, ok := x.S.Applications.Get(build.ApplicationOf(e.Build())); ok && a.Current != e.Build() {
+		newer = a.Current
+	}
+	return advice.Join("The execution is pinned to build ", command.Quote(e.Build()), ", so fixed code needs ", state.AdviseMove(e.ID, newer).If(buildHasFix), ". ")
+}
+
+// retryAdvice explains a stall that a retry continues.
+func (x *Explainer) retryAdvice(e *state.Execution, t *state.Task, m *Remedy) advice.Text {
+	retry := state.AdviseRetry(e.ID).If("the cause is fixed")
+	text := advice.Join("It continues by itself once the cause is fixed, or at once with ", retry, ".")
+	if t.IsParkedCall() {
+		text = advice.Join("Fix the cause, and run ", retry, ".")
+	}
+	if t.IsParkedCall() && m.Key != "" && slices.Contains(m.Actions, command.ResolveResult) {
+		text = advice.Join(text, " A failed attempt may have had its effect, so ask the provider before you give up or cancel.", m.offer("the work is done", command.ResolveResult))
+	}
+	if call := x.suspectedResult(e, t); call != nil {
+		text = advice.Join(text, " An operator has supplied the result of ", command.Quote(call.Ref), ", which is final. If it has the wrong type, deploy code that also accepts that type.")
+	}
+	switch cleanup := x.possibleCleanup(e, t); {
+	case e.IsFunctionTask(t) && e.Canceled() && !e.Stopping():
+		return advice.Join(text, " The cancellation needs the code too. To compensate without it, run ", state.AdviseForcedCancel(e.ID).If("it should compensate without its code"), ".")
+	case cleanup != nil:
+		return advice.Join(text, " If a finally, defer or catch block called ", command.Quote(cleanup.Ref), " because of the bug, the fixed code may stall too, ",
+			"because that call may have undone earlier work. Only in that case, compensate with ", state.AdviseForcedCancel(e.ID).If("a clean-up has undone earlier work"), ".")
+	case t.IsParkedCall() && e.IsCompensation(t):
+		return advice.Join(text, " Older compensations wait for it.", x.errorAdvice(e, t, m, givenUp))
+	case t.IsParkedCall():
+		return advice.Join(text, x.errorAdvice(e, t, m, "it cannot succeed"))
+	}
+	return text
+}
+
+// possibleCleanup returns the newest effect of a stalled function if the SDK has reported that a bug may have caused it.
+// It returns nil unless t is the function's task.
+func (x *Explainer) possibleCleanup(e *state.Execution, t *state.Task) *state.Task {
+	if !e.IsFunctionTask(t) || e.Stopping() {
+		return nil
+	}
+	scanned := 0
+	for id, call := range x.S.Tasks.Before(types.TaskID{Exec: e.ID, Serial: e.NextSerial}) {
+		if scanned++; id.Exec != e.ID || scanned > state.MaxRetryScan || !x.spend() {
+			break
+		}
+		if !e.IsCall(call) || !x.S.CallOf(call).Call.Kind.HasEffect() {
+			continue
+		}
+		if x.S.CallOf(call).Call.Cleanup {
+			return call
+		}
+		break
+	}
+	return nil
+}
+
+const givenUp = "you give it up"
+
+// errorAdvice returns the sentence that offers to fail a parked call, or the reason why the operator must wait.
+func (x *Explainer) errorAdvice(e *state.Execution, t *state.Task, m *Remedy, condition string) advice.Text {
+	switch until := function.RunningUntil(x.S, e, t); {
+	case until != 0:
+		return advice.Join(" A worker may still be running its work. You can give it a result or an error when that lease expires", x.in(until), ".")
+	case condition == givenUp:
+		return advice.Join(" To give it up, run ", command.ResolveError.Advice(m.CallID).If(condition), ".")
+	}
+	return m.offer(condition, command.ResolveError)
+}
+
+// decisionAdvice explains a parked call whose repetition needs a person.
+func (x *Explainer) decisionAdvice(e *state.Execution, t *state.Task, m *Remedy) advice.Text {
+	text := advice.Join("Ask the provider about the idempotency key ", m.Key, ".")
+	if child := x.S.TaskAt(e, t.RetriedOf).Child; !child.IsZero() {
+		text = advice.Join("See ", state.AdviseWhy(child), ".")
+	}
+	if slices.Contains(m.Actions, command.ResolveResult) {
+		text = advice.Join(text, m.offer("the work is done", command.ResolveResult))
+	}
+	if slices.Contains(m.Actions, command.ResolveAgain) && !function.HasUnreplaceableChild(x.S, e, t) {
+		text = advice.Join(text, m.offer("it must still be done", command.ResolveAgain))
+	}
+	return advice.Join(text, x.errorAdvice(e, t, m, givenUp))
+}
+
+// repeatAdvice explains a call that may repeat the work of an earlier round.
+func (x *Explainer) repeatAdvice(e *state.Execution, t *state.Task, m *Remedy) advice.Text {
+	earlier, _ := function.RepeatedCall(x.S, e, t)
+	text := command.Join("It has not run, because it may repeat ", command.Quote(earlier.Ref), " of an earlier round, ")
+	if earlier.Outcome == effects.OutcomeUnknown {
+		return advice.Join(text, "whose outcome is unknown. ", x.verdictRemedy(e, earlier).verdictAdvice())
+	}
+	return advice.Join(text, "which has had an effect.", m.offer("it is the same work", command.ResolveResult), m.offer("it must have a second effect", command.ResolveNewWork))
+}
+
+// verdictAdvice explains how to record the outcome of a call that the code has left behind.
+func (m *Remedy) verdictAdvice() (text advice.Text) {
+	if m.Key != "" {
+		text = advice.Join("Its idempotency key is ", m.Key, ". ")
+	} else if !m.child.IsZero() {
+		text = advice.Join("Its child has made the calls, and this answer does not resolve them. First check and resolve them with ", state.AdviseWhy(m.child), ". ")
+	}
+	const happened = "it has had any effect"
+	text = advice.Join(text, "If ", happened, ", run ", command.ResolveHappened.Advice(m.CallID).If(happened), ".")
+	if slices.Contains(m.Actions, command.ResolveNotHappened) {
+		text = advice.Join(text, " Otherwise run ", command.ResolveNotHappened.Advice(m.CallID).If("it has had no effect"), ".")
+	}
+	return text
+}
