@@ -156,18 +156,19 @@ func (x *incidentRun) healthyP99(ctx context.Context) (float64, error) {
 	return l.Millis.P99, errors.Join(err, s.Close(ctx))
 }
 
-// awaitCount waits until a query, whose count the cluster knows without a scan, selects a number of executions.
+// awaitCount waits until a query, whose count the cluster knows without a scan, selects a number of running
+// executions.
 func (x *incidentRun) awaitCount(ctx context.Context, query string, want int) error {
 	last, changed := int64(-1), time.Now()
 	for ; time.Since(changed) < stuckAfter; wait(ctx, x.shortened(time.Second)) {
-		page, err := x.client.Executions().List(ctx, &apiv1.ListExecutionsRequest{Query: query, Limit: 1})
-		switch {
+		page, err := x.client.Executions().List(ctx, &apiv1.ListExecutionsRequest{Query: query, Limit: 1, Tally: true})
+		switch running := page.GetStatuses()[apiv1.Execution_RUNNING.String()]; {
 		case err != nil:
 			return err
-		case int64(page.Total) == int64(want):
+		case running == int64(want):
 			return nil
-		case int64(page.Total) != last:
-			last, changed = int64(page.Total), time.Now()
+		case running != last:
+			last, changed = running, time.Now()
 		}
 	}
 	return fmt.Errorf("%s: found %d executions for %v, want %d", query, last, stuckAfter, want)

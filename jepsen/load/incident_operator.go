@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"regexp"
 	"time"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -102,13 +103,14 @@ func (x *incidentRun) home(ctx context.Context) error {
 
 // bulk runs an operation on the executions that a query selects.
 func (x *incidentRun) bulk(ctx context.Context, operation, query string) (BulkCommand, error) {
-	c, out, problems := x.admin.Command("execution", operation, "--query", query), &lineCounter{}, &bytes.Buffer{}
+	c, out, problems := x.admin.Command("execution", operation, "--query", query), &timedOutput{}, &bytes.Buffer{}
 	c.Stdout, c.Stderr = out, problems
 	began := time.Now()
 	if err := runUntil(ctx, c); err != nil {
 		return BulkCommand{}, fmt.Errorf("%s --query: %w: %s", operation, err, problems)
 	}
-	return BulkCommand{out.lines, out.first.Sub(began).Seconds(), time.Since(began).Seconds()}, nil
+	took := time.Since(began)
+	return BulkCommand{len(resultLine.FindAllIndex(out.text, -1)), out.first.Sub(began).Seconds(), took.Seconds()}, nil
 }
 
 // runUntil runs a process, and kills it if ctx ends first.
@@ -121,16 +123,19 @@ func runUntil(ctx context.Context, c *exec.Cmd) error {
 	return c.Wait()
 }
 
-// lineCounter counts the lines of a bulk command, which prints one for each execution.
-type lineCounter struct {
-	lines int
+// resultLine matches a line that a bulk command prints for one execution.
+var resultLine = regexp.MustCompile(`(?m)^.*[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}.*$`)
+
+// timedOutput keeps the output of a process, and the time of its first byte.
+type timedOutput struct {
+	text  []byte
 	first time.Time
 }
 
-func (l *lineCounter) Write(b []byte) (int, error) {
-	if l.first.IsZero() {
-		l.first = time.Now()
+func (o *timedOutput) Write(b []byte) (int, error) {
+	if o.first.IsZero() {
+		o.first = time.Now()
 	}
-	l.lines += bytes.Count(b, []byte{'\n'})
+	o.text = append(o.text, b...)
 	return len(b), nil
 }

@@ -45,9 +45,9 @@ func writeIncidents(b *strings.Builder, incidents []load.Incident) {
 	row := func(name, format string, value func(load.Incident) float64) {
 		t.Row(cells(name, func(x load.Incident) string { return fmt.Sprintf(format, value(x)) })...)
 	}
-	row("another function, p99 before the outage", "%.0f ms", func(x load.Incident) float64 { return x.NormalP99 })
-	row("  while the calls fail at once", "%.0f ms", func(x load.Incident) float64 { return x.FailingP99 })
-	row("  while the calls hang", "%.0f ms", func(x load.Incident) float64 { return x.HangingP99 })
+	row("p99 of another function, before the outage", "%.0f ms", func(x load.Incident) float64 { return x.NormalP99 })
+	row("p99 while the stalled calls fail at once", "%.0f ms", func(x load.Incident) float64 { return x.FailingP99 })
+	row("p99 while the stalled calls hang", "%.0f ms", func(x load.Incident) float64 { return x.HangingP99 })
 	for i, view := range incidents[0].Views {
 		row("nodes' CPU time for "+view.Name, "%.1f ms", func(x load.Incident) float64 { return x.Views[i].Millis })
 	}
