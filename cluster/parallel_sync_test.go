@@ -155,7 +155,13 @@ func TestOnlyVoterSyncsBeforeItCommits(t *testing.T) {
 // remove removes a node from the cluster, and stops it.
 func (c *testCluster) remove(n *node) {
 	c.t.Helper()
-	if _, _, err := c.leader().p.Members.Change(context.Background(), &fsm.ChangeMember{ID: n.p.Node, Role: fsm.Removed}, false); err != nil {
+	change := func(dry bool) error {
+		_, _, err := c.leader().p.Members.Change(context.Background(), &fsm.ChangeMember{ID: n.p.Node, Role: fsm.Removed}, dry)
+		return err
+	}
+	// After a partition, the leader refuses the removal until it has seen that the other nodes are reachable.
+	c.until(20*time.Second, "a quorum without "+n.name, func() bool { return change(true) == nil })
+	if err := change(false); err != nil {
 		c.t.Fatal(err)
 	}
 	c.until(20*time.Second, "exit of "+n.name, func() bool { c.mu.Lock(); defer c.mu.Unlock(); return len(n.exits) > 0 })

@@ -121,9 +121,10 @@ func TestRetryListsTheCallsThatResolveDecides(t *testing.T) {
 	d.stall("payout", "a", "b", "c", "d")
 	d.wantNoAdvice("$a", "execution retry")
 	d.want(operate.ExitWarnings, "doctor", "parked calls: 4 executions of payout", "/docs/stuck")
-	d.want(0, "__complete execution resolve $a --call ''", "wire")
+	d.vars["call"] = regexp.MustCompile(`"callId":"([^"]+)"`).FindStringSubmatch(d.want(0, "execution why $a -o json").out)[1]
+	d.want(0, "__complete execution resolve $a --call ''", "$call\twire")
 	for _, selection := range []string{"$a", "$a --dry-run", "$a $b", "--query def=payout", "--query def=payout --dry-run"} {
-		d.want(0, "execution retry "+selection, "\n  pawl execution resolve $a --call wire --again\n")
+		d.want(0, "execution retry "+selection, "\n  pawl execution resolve $a --call $call --again\n")
 	}
 	d.want(0, "execution retry $a -o json", `"skipped":[{`)
 	for flags, text := range map[string]string{

@@ -30,14 +30,16 @@ func TestEveryPromiseHoldsWhileTheLeaderDies(t *testing.T) {
 	if _, err := retention.SetMemory(t.Context(), &apiv1.SetMemoryRequest{Seconds: int64(ArchiveAfter / time.Second)}); err != nil {
 		t.Fatal(err)
 	}
-	load, stop := context.WithTimeout(t.Context(), 5*time.Second)
+	load, stop := context.WithTimeout(t.Context(), time.Minute)
 	defer stop()
-	go func() {
-		if Pause(load, 2*time.Second) == nil {
+	go func() { // The phases end with the progress of the clients, so that a slow machine checks as much as a fast one.
+		defer stop()
+		if awaitStarts(load, r) {
 			dead := c.Leader()
 			c.Kill(dead)
 			_ = Pause(load, time.Second) // the load may end first
 			c.Restart(dead)
+			awaitStarts(load, r)
 		}
 	}()
 	h, err := r.Drive(t.Context(), load)
@@ -71,6 +73,28 @@ func TestEveryPromiseHoldsWhileTheLeaderDies(t *testing.T) {
 			t.Errorf("%s: %d checked, lie found %v, broken %q", f.Promise, f.Checked, f.Sharp, f.Broken)
 		}
 	}
+}
+
+// awaitStarts waits for two seconds, and until the workloads whose checks depend on timing have made several turns. It
+// reports false if the load ends first.
+func awaitStarts(load context.Context, r *Run) bool {
+	starts := func(kind string) (n int) {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		for _, op := range r.ops {
+			if op.Kind == kind && op.Do == doStart {
+				n++
+			}
+		}
+		return n
+	}
+	timersBefore, breakersBefore := starts("timers"), starts(breakers.name)
+	for delay := 2 * time.Second; Pause(load, delay) == nil; delay = 100 * time.Millisecond {
+		if starts("timers") > timersBefore && starts(breakers.name) >= breakersBefore+breakers.clients {
+			return true
+		}
+	}
+	return false
 }
 
 func TestALostExecutionAndASecondEndAreFound(t *testing.T) {
