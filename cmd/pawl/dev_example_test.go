@@ -2,6 +2,8 @@ package main
 
 import (
 	"encoding/json"
+	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
@@ -37,4 +39,100 @@ func TestExampleReturnCanBeRestarted(t *testing.T) {
 		t.Fatalf("got %s, want a repair plan with a digest", output)
 	}
 	s.want(0, "execution", "restart", e.ID, "--confirm", rejection.Plan.Digest)
+}
+
+func TestExamplePurchasesStallUntilTheOutageEnds(t *testing.T) {
+	seed.SkipIfShort(t)
+	t.Parallel()
+	const maxOpen = 8
+	_, addrs := startDev(t, "--example", "--nodes", "1")
+	c, s := dialDev(t, addrs), shell{t, []string{"PAWL_ADDR=" + addrs[0]}}
+	list := func(query string) []*apiv1.Execution {
+		page, err := c.Executions().List(t.Context(), &apiv1.ListExecutionsRequest{Definition: "purchase", Query: query})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return page.Executions
+	}
+	var stalled []*apiv1.Execution
+	testwait.Until(t, "a purchase has stalled", func() bool { return len(list("stalledAt = book_courier")) > 0 })
+	testwait.Until(t, "all purchases have stalled", func() bool {
+		stalled = list("stalledAt = book_courier")
+		return len(stalled) >= maxOpen
+	})
+	// The last purchase took several seconds to stall, in which a shop without a limit would have started more.
+	if got := len(list("")); got != maxOpen {
+		t.Errorf("got %d purchases, want %d", got, maxOpen)
+	}
+	if got := s.want(0, "execution", "why", stalled[0].Id).out; !strings.Contains(got, "503 Service Unavailable") {
+		t.Errorf("got %s, want the courier's error", got)
+	}
+
+	purchase := pawl.RemoteFunction[any, struct{ Receipt, Tracking string }]("purchase")
+	s.want(0, "execution", "cancel", stalled[0].Id)
+	testwait.Until(t, "the canceled purchase has ended", func() bool { return len(list("status = TERMINATED")) == 1 })
+
+	id := strings.TrimSpace(s.want(0, "execution", "start", "end_courier_outage").out)
+	report, err := pawl.RemoteFunction[any, struct{ Retried int }]("end_courier_outage").Execution(c, id).Wait(t.Context())
+	if err != nil || report.Retried == 0 {
+		t.Errorf("got %+v and the error %v, want retried purchases", report, err)
+	}
+	for _, e := range stalled[1:] {
+		if got, err := purchase.Execution(c, e.Id).Wait(t.Context()); err != nil || got.Receipt == "" || got.Tracking == "" {
+			t.Errorf("got %+v and the error %v, want a receipt and a tracking number", got, err)
+		}
+	}
+	refunds, err := c.Tasks().List(t.Context(), &apiv1.ListTasksRequest{Query: "taskType = example_refund_payment AND status = COMPLETED"})
+	if err != nil || len(refunds.Tasks) != 1 || refunds.Tasks[0].Task.ExecutionId != stalled[0].Id {
+		t.Errorf("got %v and the error %v, want one refund, for the canceled purchase", refunds, err)
+	}
+}
+
+func TestExampleKeepsAUsersDefinitionNamedPurchase(t *testing.T) {
+	seed.SkipIfShort(t)
+	t.Parallel()
+	data := t.TempDir()
+	dev, addrs := startDev(t, "--nodes", "1", "--data", data)
+	shell{t, []string{"PAWL_ADDR=" + addrs[0]}}.want(0, "definition", "apply", write(t, "purchase.json", oneStep("purchase", "1", "own_step")))
+	dev.end(t)
+
+	_, addrs = startDev(t, "--example", "--nodes", "1", "--data", data)
+	c, s := dialDev(t, addrs), shell{t, []string{"PAWL_ADDR=" + addrs[0]}}
+	count := func(definition, query string) int {
+		page, err := c.Executions().List(t.Context(), &apiv1.ListExecutionsRequest{Definition: definition, Query: query})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return len(page.Executions)
+	}
+	testwait.Until(t, "the shop's worker has run an order", func() bool { return count("example_order", "status = FAILED") > 0 })
+	if got := count("purchase", ""); got != 0 {
+		t.Errorf("got %d executions of the user's definition, want 0", got)
+	}
+	if got := s.want(0, "definition", "get", "purchase").out; !strings.Contains(got, "own_step") {
+		t.Errorf("got %s, want the user's definition", got)
+	}
+	if got := s.want(0, "retention", "list").out; strings.Contains(got, "purchase") {
+		t.Errorf("got %s, want no rule for the user's definition", got)
+	}
+}
+
+func TestExampleBeginsTheOutageAgainAfterARestart(t *testing.T) {
+	seed.SkipIfShort(t)
+	t.Parallel()
+	args := []string{"--example", "--nodes", "1", "--data", t.TempDir()}
+	for range 2 {
+		dev, addrs := startDev(t, args...)
+		c, s := dialDev(t, addrs), shell{t, []string{"PAWL_ADDR=" + addrs[0]}}
+		if got := s.want(0, "env", "list").out; !regexp.MustCompile(`example_courier +off`).MatchString(got) {
+			t.Errorf("got %s, want example_courier off", got)
+		}
+		testwait.Until(t, "the shop has registered its function", func() bool {
+			_, err := c.Definitions().Get(t.Context(), &apiv1.GetDefinitionRequest{Name: "end_courier_outage"})
+			return err == nil
+		})
+		s.want(0, "execution", "start", "end_courier_outage", "--wait")
+		c.Close()
+		dev.end(t)
+	}
 }

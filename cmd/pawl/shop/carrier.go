@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -26,7 +25,7 @@ const (
 
 // prepareCarrier switches the carrier on, and applies its policy as a default, which preserves a user's edit.
 func (s *Shop) prepareCarrier(ctx context.Context, policy []byte) error {
-	if _, err := s.client.Settings().PutVariable(ctx, &apiv1.PutVariableRequest{Name: carrierSwitch, Value: "on"}); err != nil {
+	if err := s.setSwitch(ctx, carrierSwitch, "on"); err != nil {
 		return err
 	}
 	for attempt := 1; ; attempt++ {
@@ -37,15 +36,10 @@ func (s *Shop) prepareCarrier(ctx context.Context, policy []byte) error {
 	}
 }
 
-// carrierIsOff reads the switch. It returns false if the read fails, so that a failover does not look like an outage.
-func (s *Shop) carrierIsOff(ctx context.Context) bool {
-	list, _ := s.client.Settings().ListVariables(ctx, &apiv1.ListVariablesRequest{})
-	return slices.ContainsFunc(list.GetVariables(), func(v *apiv1.Setting) bool { return v.Name == carrierSwitch && v.Value == "off" })
-}
-
 func (s *Shop) label(ctx context.Context, t *task) (values, error) {
 	s.log(ctx, t, "attempt %d to book a parcel of %d g", t.Attempt, t.Input.Grams)
-	if s.carrierIsOff(ctx) {
+	// A failed read is ignored, so that a failover does not look like an outage.
+	if off, _ := s.isOff(ctx, carrierSwitch); off {
 		if err := spend(ctx, carrierTimeout, carrierTimeout*3/2); err != nil {
 			return nil, err
 		}

@@ -27,6 +27,8 @@ const (
 	wholesale = "example_wholesale"
 	// declinedCard is over its limit at the first attempt.
 	declinedCard = "ending in 0051"
+	// correlationPrefix precedes the order number in a correlation id.
+	correlationPrefix = "order-"
 )
 
 // values is the input or output of an execution or a task.
@@ -37,34 +39,35 @@ var (
 	customers = []string{"ada", "bruno", "chiara", "dmitri", "emeka", "farah", "goran", "hana"}
 )
 
-// order places an order every second or two until ctx ends.
-func (s *Shop) order(ctx context.Context) {
+// keepOrdering calls place every second or two until ctx ends.
+func keepOrdering(ctx context.Context, place func(context.Context) error) {
 	for {
 		// The order is dropped if the cluster is unavailable or a user has deleted the example.
-		_ = s.place(ctx)
+		_ = place(ctx)
 		if spend(ctx, time.Second, 2*time.Second) != nil {
 			return
 		}
 	}
 }
 
-// place starts the next order unless a limit is reached. It reads all of its state from the cluster.
-func (s *Shop) place(ctx context.Context) error {
-	open, err := s.find(ctx, "status = RUNNING", maxOpen)
+// placeOrder starts the next order unless a limit is reached. It reads all of its state from the cluster.
+func (s *Shop) placeOrder(ctx context.Context) error {
+	open, err := s.find(ctx, orders.Name, "status = RUNNING", maxOpen)
 	if err != nil || len(open) == maxOpen {
 		return err
 	}
-	n, err := s.next(ctx)
+	newest, err := s.find(ctx, orders.Name, "createdBy IN ("+retail+", "+wholesale+")", maxOpen)
 	if err != nil {
 		return err
 	}
+	n := nextNumber(newest, firstOrder)
 	by, in := retail, values{"order": n, "customer": oneOf(customers) + "@example.com", "item": oneOf(goods).name,
 		"quantity": 1 + rand.IntN(3), "card": fmt.Sprint("ending in ", 1000+rand.IntN(9000))}
 	switch nth := n - firstOrder; {
 	case nth%declinedEvery == 0:
 		in["card"] = declinedCard
 	case nth%largeEvery == 1:
-		large, err := s.find(ctx, "status IN (RUNNING, PAUSED) AND createdBy = "+wholesale, maxLarge)
+		large, err := s.find(ctx, orders.Name, "status IN (RUNNING, PAUSED) AND createdBy = "+wholesale, maxLarge)
 		if err != nil {
 			return err
 		}
@@ -72,27 +75,26 @@ func (s *Shop) place(ctx context.Context) error {
 			by, in["quantity"] = wholesale, 60+10*rand.IntN(10)
 		}
 	}
-	_, err = orders.Start(ctx, s.client, in, pawl.WithCorrelation(fmt.Sprint("order-", n)), pawl.WithCreatedBy(by))
+	_, err = orders.Start(ctx, s.client, in, pawl.WithCorrelation(fmt.Sprint(correlationPrefix, n)), pawl.WithCreatedBy(by))
 	if err == nil && (n-firstOrder)%returnEvery == 2 {
 		return s.startReturn(ctx, n-1)
 	}
 	return err
 }
 
-// next returns the next order number.
-func (s *Shop) next(ctx context.Context) (int, error) {
-	newest, err := s.find(ctx, "createdBy IN ("+retail+", "+wholesale+")", maxOpen)
-	n := firstOrder
+// nextNumber returns the order number that follows those of the newest executions, or first if there are none.
+func nextNumber(newest []*apiv1.Execution, first int) int {
+	n := first
 	for _, e := range newest { // a restarted order is listed before newer ones
-		if had, err := strconv.Atoi(strings.TrimPrefix(e.Correlation, "order-")); err == nil {
+		if had, err := strconv.Atoi(strings.TrimPrefix(e.Correlation, correlationPrefix)); err == nil {
 			n = max(n, had+1)
 		}
 	}
-	return n, err
+	return n
 }
 
-func (s *Shop) find(ctx context.Context, query string, most int32) ([]*apiv1.Execution, error) {
-	page, err := s.client.Executions().List(ctx, &apiv1.ListExecutionsRequest{Definition: orders.Name, Query: query, Limit: most})
+func (s *Shop) find(ctx context.Context, definition, query string, most int32) ([]*apiv1.Execution, error) {
+	page, err := s.client.Executions().List(ctx, &apiv1.ListExecutionsRequest{Definition: definition, Query: query, Limit: most})
 	return page.GetExecutions(), err
 }
 

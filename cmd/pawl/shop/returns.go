@@ -23,7 +23,7 @@ type returnRequest struct {
 	Euros int    `json:"euros"`
 }
 
-// returns is the shop's example of a durable function.
+// returns is the shop's example of a classic function.
 var returns = pawl.NewFunction("example_return", func(c *pawl.Context, r returnRequest) (values, error) {
 	reply := replyToCustomer.Go(c, r)
 	if _, err := bookPickup.Call(c, r); err != nil {

@@ -36,7 +36,8 @@ type task = pawl.Task[struct {
 }]
 
 func (s *Shop) worker() *pawl.Worker {
-	w := pawl.NewWorker(s.client, pawl.WithBuild(""), pawl.WithName("example_shop"), pawl.WithConcurrency(slots), pawl.WithDrainTimeout(drainTime))
+	w := pawl.NewWorker(s.client, pawl.WithBuild(""), pawl.WithName("example_shop"), pawl.WithConcurrency(slots), pawl.WithDrainTimeout(drainTime),
+		pawl.WithResource(s))
 	for _, step := range []struct {
 		name  string
 		takes time.Duration // the step may take up to twice as long
@@ -58,6 +59,9 @@ func (s *Shop) worker() *pawl.Worker {
 		})
 	}
 	w.Add(returns, replyToCustomer, bookPickup, cancelPickup, refund)
+	if s.hasPurchases {
+		w.Add(purchases, takePayment, refundPayment, bookCourier, endOutage, repairCourier, retryPurchases)
+	}
 	return w
 }
 
