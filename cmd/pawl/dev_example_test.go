@@ -82,7 +82,7 @@ func TestExamplePurchasesStallUntilTheOutageEnds(t *testing.T) {
 			t.Errorf("got %+v and the error %v, want a receipt and a tracking number", got, err)
 		}
 	}
-	refunds, err := c.Tasks().List(t.Context(), &apiv1.ListTasksRequest{Query: "taskType = example_refund_payment AND status = COMPLETED"})
+	refunds, err := c.Tasks().List(t.Context(), &apiv1.ListTasksRequest{Query: "taskType = example_issue_refund AND status = COMPLETED"})
 	if err != nil || len(refunds.Tasks) != 1 || refunds.Tasks[0].Task.ExecutionId != stalled[0].Id {
 		t.Errorf("got %v and the error %v, want one refund, for the canceled purchase", refunds, err)
 	}

@@ -44,7 +44,7 @@ var (
 	takePayment = pawl.NewStep("example_take_payment", func(ctx context.Context, p purchaseRequest) (string, error) {
 		return fmt.Sprint("R-", p.Order), spend(ctx, 200*time.Millisecond, 400*time.Millisecond)
 	}, pawl.CompensatedBy(refundPayment))
-	refundPayment = pawl.NewStep("example_refund_payment", func(ctx context.Context, p purchaseRequest) (string, error) {
+	refundPayment = pawl.NewStep("example_issue_refund", func(ctx context.Context, p purchaseRequest) (string, error) {
 		return fmt.Sprint("RF-", p.Order), spend(ctx, 200*time.Millisecond, 400*time.Millisecond)
 	})
 	// A call is stalled after six failures, which take about ten seconds with these delays. For a real provider, keep
