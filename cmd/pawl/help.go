@@ -30,12 +30,11 @@ var helpSections = map[string][]helpSection{
 		{"Set up the CLI", "context", "completion version help"},
 	},
 	"pawl execution": {
-		{title: "Start and inspect", common: "start list get watch why history stream trace"},
-		{title: "Send messages", common: "signal request message"},
-		{title: "Pause or stop", common: "pause resume cancel terminate"},
-		{title: "Repair (forward-only functions accept only retry and resolve)", common: "retry resolve rerun restart compensate"},
-		{title: "Change a running execution", common: "retry-now reset-callbacks upgrade set-variables skip jump decide"},
-		{title: "Export or delete", common: "record export delete"},
+		{"Start and inspect", "start list get why watch history", "stream trace"},
+		{"Continue or stop", "retry resolve cancel terminate", "pause resume upgrade"},
+		{"Send messages", "signal request", ""},
+		{"Export or delete", "record export delete", ""},
+		{"Mainly for JSON workflows and classic functions", "rerun restart", "compensate retry-now reset-callbacks set-variables skip jump decide message"},
 	},
 }
 
@@ -65,7 +64,8 @@ type helpTopic struct {
 
 var helpTopics = []helpTopic{
 	{"commands", "All commands, with descriptions", func(root *cobra.Command) string {
-		return "Usage: pawl COMMAND [flags]\n" + commandSections(root, true)
+		return "Usage: pawl COMMAND [flags]\n" + commandSections(root, true) +
+			"\nUsage: pawl execution COMMAND [flags]\n" + commandSections(subcommand(root, "execution"), true)
 	}},
 	{"flags", "Global flags, such as --address and --output", func(root *cobra.Command) string {
 		return "Global flags:\n" + root.PersistentFlags().FlagUsagesWrapped(cli.TerminalWidth(root.OutOrStdout()))
@@ -106,7 +106,7 @@ func attachHelp(root *cobra.Command) {
 func groupedHelp(c *cobra.Command) string {
 	if c.HasParent() {
 		return fmt.Sprintf("%s\n\nUsage: %s COMMAND [flags]   (aliases: %s)\n%s\n%s\n"+
-			"See \"%[2]s COMMAND --help\", \"pawl help flags\", \"pawl help exit-codes\".\n",
+			"See \"%[2]s COMMAND --help\", \"pawl help commands\",\n\"pawl help flags\" and \"pawl help exit-codes\".\n",
 			c.Short, c.CommandPath(), strings.Join(c.Aliases, ", "), c.Example, commandSections(c, false))
 	}
 	var b strings.Builder

@@ -56,6 +56,20 @@ func TestHelpAndCompletionListTheSameCommands(t *testing.T) {
 	}
 }
 
+func TestExecutionHelpLeadsWithTheCommandsOfForwardOnlyFunctions(t *testing.T) {
+	first, later, _ := strings.Cut(helpOutput(t, "pawl execution --help"), "JSON workflows and classic functions:")
+	for name := range strings.FieldsSeq("start list get why retry resolve cancel terminate signal") {
+		if !strings.Contains(first, "\n  "+name+" ") {
+			t.Errorf("got\n%s\nwant a description of %s", first, name)
+		}
+	}
+	for name := range strings.FieldsSeq("rerun restart compensate set-variables skip jump") {
+		if strings.Contains(first, " "+name) || !strings.Contains(later, " "+name) {
+			t.Errorf("got\n%s%s\nwant %s only in the last section", first, later, name)
+		}
+	}
+}
+
 func TestHelpTopicsArePrintedAndCompleted(t *testing.T) {
 	for line, want := range map[string]string{
 		"pawl help exit-codes":             "13  permission denied",

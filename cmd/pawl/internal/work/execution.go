@@ -18,10 +18,17 @@ import (
 	"github.com/pawlhq/pawl/sdk"
 )
 
+const executionExamples = `  pawl execution start order --input '{"id":1}' --wait
+  pawl execution list --stalled
+  pawl execution why 3f-05c2-a71
+  pawl execution retry --query 'stalledAt = ship'
+  pawl execution resolve 3f-05c2-a71 --call CALL_ID --result '"receipt-17"'
+  pawl execution cancel 3f-05c2-a71 --reason 'ordered twice'`
+
 // NewExecution returns the command "pawl execution".
 func NewExecution(g *cli.Globals) *cobra.Command {
 	return cli.NewGroup("execution", "Start, inspect and manage workflow executions",
-		"  pawl execution start order --input '{\"id\":1}' --wait\n  pawl execution retry --query 'status = FAILED'", []string{"workflow", "wf", "run"},
+		executionExamples, []string{"workflow", "wf", "run"},
 		append(guardOperations(g, newVerbs(g)), newExecutionStart(g), newExecutionGet(g), newExecutionHistory(g), newExecutionList(g), newExecutionWhy(g), newExecutionWatch(g),
 			newExecutionTrace(g), newExecutionSignal(g), newExecutionRequest(g), newExecutionMessage(g), newExecutionExport(g), newExecutionStream(g), newExecutionRecord(g), newExecutionResolve(g))...)
 }
