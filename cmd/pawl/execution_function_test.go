@@ -53,7 +53,6 @@ func TestCommandsForFunctions(t *testing.T) {
 	d.until("execution why $executionId", "The function is suspended")
 	d.want(0, "execution why $executionId -o json", "pawl execution signal --ref paid $executionId")
 	d.want(0, "__complete execution signal $executionId --ref ''", "paid\n")
-	d.want(cli.ExitRefused, "execution signal $executionId --ref paid --payload true", `{"result": VALUE}`)
 	d.want(cli.ExitRefused, "execution signal $executionId --dry-run", "receives signals by name")
 	d.want(0, "execution signal $executionId --ref rated --dry-run", `keep the signal until the function waits for "rated"`)
 	d.want(0, `execution signal $executionId --ref rated --payload '{"stars":5}'`, `kept until the execution waits for "rated"`)

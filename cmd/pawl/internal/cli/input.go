@@ -159,6 +159,16 @@ func ReadPayload(cmd *cobra.Command, field, arg string) (string, error) {
 	return string(text), nil
 }
 
+// ReadWrappedPayload is like ReadPayload, but wraps a value that is not an object in {"result": VALUE}, as the SDKs and
+// the console do. An object is never wrapped, so an argument that is already wrapped keeps its meaning.
+func ReadWrappedPayload(cmd *cobra.Command, field, arg string) (string, error) {
+	text, err := ReadPayload(cmd, field, arg)
+	if value := strings.TrimSpace(text); err == nil && !strings.HasPrefix(value, "{") {
+		return `{"result":` + value + "}", nil
+	}
+	return text, err
+}
+
 // ReadValue returns the argument after a name, or standard input without its final line break.
 func ReadValue(cmd *cobra.Command, args []string) (string, error) {
 	if len(args) == 2 {

@@ -28,13 +28,13 @@ A signal that arrives before the WAIT is rejected, unless the step has
 "pawl": {"keepSignals": true} and --ref names it. The signal is then kept.
 
 A function receives the signal by the name in --ref. It keeps a signal that
-arrives early. Send a value that is not an object as {"result": VALUE}.
+arrives early. A payload that is not an object is stored as {"result": VALUE}.
 To complete a callback without its URL, pass its reference name to --ref and its
 body to --payload. The function checks the payload after this command has
 returned. If it rejects the payload, "pawl execution why" shows the reason.`,
 		Example: "  pawl execution signal 3f-05c2-a71 --ref parcel --payload '{\"tracking\":\"42\"}'", Args: cli.WantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			text, err := cli.ReadPayload(cmd, "payload", output)
+			text, err := cli.ReadWrappedPayload(cmd, "payload", output)
 			if err != nil {
 				return err
 			}
@@ -48,9 +48,6 @@ returned. If it rejects the payload, "pawl execution why" shows the reason.`,
 					return err
 				}
 				res, err := c.Executions().Signal(cli.WithTraceHeader(ctx), req)
-				if refusal, ok := errors.AsType[*pawl.Error](err); ok && refusal.Field == "output" && !strings.HasPrefix(strings.TrimSpace(text), "{") {
-					refusal.Message += `; pass any other value as --payload '{"result": VALUE}'`
-				}
 				if err != nil {
 					return err
 				}
@@ -64,7 +61,7 @@ returned. If it rejects the payload, "pawl execution why" shows the reason.`,
 			})
 		},
 	}
-	c.Flags().StringVar(&output, "payload", "{}", "value of the signal, or output of the WAIT task: a JSON object, @FILE, or - for standard input")
+	c.Flags().StringVar(&output, "payload", "{}", "value of the signal, or output of the WAIT task: any JSON value, @FILE, or - for standard input")
 	c.Flags().StringVar(&status, "status", "COMPLETED", "final status of the WAIT task")
 	c.Flags().StringVar(&req.Key, "dedup-key", "", "deduplication key; the execution ignores a later signal with the same --ref and this key")
 	c.Flags().StringVar(&req.Ref, "ref", "", "name of a function's signal, or reference name of the WAIT task; the default is the first open WAIT")
