@@ -105,8 +105,10 @@ func flagOffers(cmd *cobra.Command, name string) cli.Offers {
 		return cli.FixedOffers("COMPLETED", "FAILED", "FAILED_WITH_TERMINAL_ERROR", "IN_PROGRESS")
 	case "execution rerun --from":
 		return cli.FromCluster(work.TaskOffers)
-	case "execution resolve --call":
-		return cli.FromCluster(work.ResolvableCallOffers)
+	case "execution resolve --call", "execution retry --call":
+		return cli.FromCluster(work.CallOffers)
+	case "task parked list --call", "task parked resume --call", "task parked fail --call", "task parked complete --call":
+		return cli.FromCluster(work.ParkedCallOffers)
 	case "handler events --name":
 		return cli.RegistryOffers("handler")
 	case "policy keys --key", "policy set --key", "policy open --key", "policy close --key":

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pawlhq/pawl/fsm/search"
 	"github.com/pawlhq/pawl/internal/ports"
 )
 
@@ -71,4 +72,38 @@ func TestCompletionDoesNotWaitForASilentNode(t *testing.T) {
 	if r := runPawl(t, []string{"PAWL_ADDR=" + silent.Addr().String()}, "", "__complete", "execution", "get", ""); r.out != ":36\n" || strings.Count(r.errs, "\n") != 1 {
 		t.Errorf("got %+v, want no offer and no message", r)
 	}
+}
+
+// wantOffers checks the completions of a command line, without their descriptions.
+func (d *desk) wantOffers(line, want string) {
+	d.t.Helper()
+	if got, want := strings.Fields(d.want(0, "__completeNoDesc --timeout 1h "+line).out), d.words(want+" :36"); !slices.Equal(got, want) {
+		d.t.Errorf("%s: got %v, want %v", line, got, want)
+	}
+}
+
+func TestCallsCompleteForAShortIDAndForAKey(t *testing.T) {
+	d := newForwardDesk(t)
+	d.stall("payout", "a")
+	d.vars["short"] = search.Shorten(d.vars["a"])
+	for _, selection := range []string{"$a", "$short", "--key a"} {
+		d.want(0, "__complete --timeout 1h execution resolve "+selection+" --call ''", "\twire\n")
+		d.wantOffers("execution retry "+selection+" --call ''", "")
+	}
+	d.wantOffers("execution resolve --key unknown --call ''", "")
+}
+
+func TestReferenceNamesCompleteForAShortIDAndForAKey(t *testing.T) {
+	d := newDesk(t)
+	d.document("execution start waits --key w")
+	d.vars["short"] = search.Shorten(d.vars["executionId"])
+	for _, command := range []string{"execution skip $short", "execution signal --key w", "task update --execution $short", "task update --key w"} {
+		d.wantOffers(command+" --ref ''", "a b c d")
+	}
+}
+
+func TestRetryCompletesTheFailedCallsOfAClassicFunction(t *testing.T) {
+	d, _ := newPayrollDesk(t)
+	d.wantOffers("execution retry $executionId --call ''", "pay")
+	d.wantOffers("execution retry $executionId --call x", "")
 }

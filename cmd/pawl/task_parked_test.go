@@ -34,6 +34,10 @@ func TestOperatorsResolveParkedCalls(t *testing.T) {
 		d.until("execution get $executionId", "RUNNING, stalled, 1 parked call")
 	}
 	d.want(0, "task parked list --step wire --definition salary --execution $executionId --call wire", "$executionId", "the bank is down")
+	for _, line := range []string{"list", "resume --step wire", "fail --key a", "complete --execution $executionId"} {
+		d.wantOffers("task parked "+line+" --call ''", "wire")
+	}
+	d.wantOffers("task parked fail --key unknown --call ''", "")
 	d.want(0, "execution why $executionId", "pawl task parked resume")
 	d.want(operate.ExitWarnings, "doctor", "parked calls: 3 executions of salary")
 	testwait.Until(t, "the gauge counts all three", func() bool {

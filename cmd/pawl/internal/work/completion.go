@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
+	"github.com/pawlhq/pawl/fsm/def"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/sdk"
 )
@@ -88,17 +89,67 @@ var referenceName = regexp.MustCompile(`"taskReferenceName"\s*:\s*"([^"\\]+)"`)
 
 // RefOffers returns the steps of the definition or execution that the command line names.
 func RefOffers(ctx context.Context, c *pawl.Client, q *cli.CompletionRequest) []string {
-	req := &apiv1.GetDefinitionRequest{Name: cli.FlagText(q.Cmd, "execution")}
-	if len(q.Args) > 0 {
-		req.Name = q.Args[0]
-	}
+	req := &apiv1.GetDefinitionRequest{}
 	if cli.Placeholder(q.Cmd, 0) != "NAME" {
-		res, _ := c.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: req.Name})
-		if res.GetExecution().GetFunction() {
-			return callOffers(ctx, c, q, req.Name)
+		e := selectedExecution(ctx, c, q)
+		if e.GetFunction() {
+			return callOffers(ctx, c, q, e.Id)
 		}
-		req.Name, req.Version = res.GetExecution().GetDefinition(), res.GetExecution().GetVersion()
+		req.Name, req.Version = e.GetDefinition(), e.GetVersion()
+	} else if len(q.Args) > 0 {
+		req.Name = q.Args[0]
 	}
 	res, _ := c.Definitions().Get(ctx, req)
 	return cli.Distinct(referenceName.FindAllStringSubmatch(res.GetDefinition().GetSource(), -1), func(m []string) string { return m[1] })
+}
+
+// CallOffers returns the values of --call for "pawl execution resolve" and "pawl execution retry".
+func CallOffers(ctx context.Context, c *pawl.Client, q *cli.CompletionRequest) []string {
+	e := selectedExecution(ctx, c, q)
+	switch {
+	case e == nil:
+		return nil
+	case q.Cmd.Name() == "resolve":
+		return ResolvableCallOffers(ctx, c, &cli.CompletionRequest{Cmd: q.Cmd, Args: []string{e.Id}})
+	case !e.Function || e.ForwardOnly: // Only a classic function's retry selects calls.
+		return nil
+	}
+	return taskRefOffers(ctx, c, q, "workflowId = "+cli.QueryLiteral(e.Id), "status IN (FAILED, FAILED_WITH_TERMINAL_ERROR, TIMED_OUT)")
+}
+
+// ParkedCallOffers returns the reference names of the parked calls that the filters on the command line select.
+func ParkedCallOffers(ctx context.Context, c *pawl.Client, q *cli.CompletionRequest) []string {
+	filter := &apiv1.ResolveParkedRequest{Step: cli.FlagText(q.Cmd, "step"), Definition: cli.FlagText(q.Cmd, "definition")}
+	if cli.FlagText(q.Cmd, "execution") != "" || cli.FlagText(q.Cmd, "key") != "" {
+		if filter.ExecutionId = selectedExecution(ctx, c, q).GetId(); filter.ExecutionId == "" {
+			return nil
+		}
+	}
+	return taskRefOffers(ctx, c, q, parkedQuery(filter))
+}
+
+// taskRefOffers returns the reference names of the newest calls that match all terms.
+func taskRefOffers(ctx context.Context, c *pawl.Client, q *cli.CompletionRequest, terms ...string) []string {
+	res, _ := c.Tasks().List(ctx, &apiv1.ListTasksRequest{Query: q.Query("taskReferenceName", terms...), Limit: cli.MaxOffers})
+	refs := cli.Distinct(res.GetTasks(), func(f *apiv1.FoundTask) string { return f.Task.Ref })
+	return slices.DeleteFunc(refs, func(ref string) bool { return ref == def.FunctionRef })
+}
+
+// selectedExecution returns the execution that the command line names by its id, its short id or --key, or nil.
+func selectedExecution(ctx context.Context, c *pawl.Client, q *cli.CompletionRequest) *apiv1.Execution {
+	id := cli.FlagText(q.Cmd, "execution")
+	if len(q.Args) > 0 {
+		id = q.Args[0]
+	}
+	var err error
+	if key := cli.FlagText(q.Cmd, "key"); key != "" {
+		id, err = (&executionLookup{key: key, definition: cli.FlagText(q.Cmd, "definition")}).findByKey(ctx, c)
+	} else if isShortID(id) {
+		id, err = findByShortID(ctx, c, id)
+	}
+	if err != nil {
+		return nil
+	}
+	res, _ := c.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: id})
+	return res.GetExecution()
 }
