@@ -115,7 +115,7 @@ func schemaFault(err error) string {
 	var invalid *jsonschema.SchemaValidationError
 	var found *jsonschema.ValidationError
 	if errors.As(err, &invalid) && errors.As(invalid.Err, &found) {
-		if list := mismatches(found); len(list) > 0 {
+		if list := mismatches(nil, found); len(list) > 0 {
 			return strings.TrimPrefix(list[0].Path+": "+list[0].Message, ": ")
 		}
 	}
@@ -149,7 +149,7 @@ func runSchema(j *Job, limit time.Duration) (o Outcome) {
 	list := []fsm.Problem{}
 	var found *jsonschema.ValidationError
 	if err := x.Validate(doc); errors.As(err, &found) {
-		list = mismatches(found)
+		list = mismatches(x, found)
 	} else if err != nil {
 		return failed(fsm.JobThrew, err.Error())
 	}
@@ -163,9 +163,9 @@ func runSchema(j *Job, limit time.Duration) (o Outcome) {
 	return Outcome{Result: result}
 }
 
-// mismatches lists where a document breaks its schema, by path, maxFaults at most. What
-// stands there is not told: it may be a secret.
-func mismatches(e *jsonschema.ValidationError) []fsm.Problem {
+// mismatches lists up to maxFaults violations of the schema root, ordered by path. The messages omit the values, which
+// may be secrets. root is nil if the document is itself a schema.
+func mismatches(root *jsonschema.Schema, e *jsonschema.ValidationError) []fsm.Problem {
 	var list []fsm.Problem
 	var walk func(e *jsonschema.ValidationError)
 	walk = func(e *jsonschema.ValidationError) {
@@ -185,7 +185,8 @@ func mismatches(e *jsonschema.ValidationError) []fsm.Problem {
 			}
 		}
 		if len(list) < maxFaults {
-			list = append(list, fsm.Problem{Path: spot(e.InstanceLocation), Message: redact.Shorten(mismatch(e.ErrorKind), maxMessage)})
+			message := cmp.Or(numberMismatch(root, e), mismatch(e.ErrorKind))
+			list = append(list, fsm.Problem{Path: spot(e.InstanceLocation), Message: redact.Shorten(message, maxMessage)})
 		}
 	}
 	walk(e)

@@ -25,18 +25,40 @@ func TestSchemaTellsWhereAndNotWhat(t *testing.T) {
 		`{"id":1,"to":"a","items":[{"price":1},{"price":"s3cret"},{}]}`: `items: breaks the rule maxItems 2|items[1].price: is string, allowed is number`,
 		`{"id":1,"to":"a","one":7,"more":1}`:                            `: has more, which is not allowed|one: is number, allowed is string or null`,
 	} {
-		o, err := p.Evaluate(t.Context(), Job{Language: JSONSchema, Source: schema, Input: json.RawMessage(doc)})
-		var list []fsm.Problem
-		if err != nil || o.Failure != fsm.JobDone || json.Unmarshal(o.Result, &list) != nil {
-			t.Fatalf("%s: got %+v, %v", doc, o, err)
-		}
-		var got []string
-		for _, x := range list {
-			got = append(got, x.Path+": "+x.Message)
-		}
-		if text := strings.Join(got, "|"); text != want {
-			t.Errorf("%s:\ngot  %s\nwant %s", doc, text, want)
-		}
+		wantMismatches(t, p, schema, doc, want)
+	}
+}
+
+func TestStringThatIsNoNumberIsReportedWithTheDeclaredType(t *testing.T) {
+	p := newPool(t, 0)
+	const integer = `{"type":["integer","string","boolean"],"pattern":"[0-9]"}`
+	const schema = `{"properties":{"cents":` + integer + `,"parts":{"items":{"anyOf":[` + integer + `,{"type":"null"}]}},
+ "rate":{"type":["number","string","boolean"],"pattern":"[0-9]|[Ii][Nn][Ff]|[Nn][Aa][Nn]"},
+ "password":{"type":"string","pattern":"[0-9]"},"code":{"pattern":"[0-9]"}}}`
+	for doc, want := range map[string]string{
+		`{"cents":"12","rate":"inf"}`:     ``,
+		`{"cents":"abc","rate":"abc"}`:    `cents: must be an integer|rate: must be a number`,
+		`{"parts":[1,"abc"]}`:             `parts[1]: must be an integer`,
+		`{"password":"abc","code":"abc"}`: `code: does not match the pattern [0-9]|password: does not match the pattern [0-9]`,
+	} {
+		wantMismatches(t, p, schema, doc, want)
+	}
+}
+
+// wantMismatches checks the problems of a document. want separates them with "|".
+func wantMismatches(t *testing.T, p *Pool, schema, doc, want string) {
+	t.Helper()
+	o, err := p.Evaluate(t.Context(), Job{Language: JSONSchema, Source: schema, Input: json.RawMessage(doc)})
+	var list []fsm.Problem
+	if err != nil || o.Failure != fsm.JobDone || json.Unmarshal(o.Result, &list) != nil {
+		t.Fatalf("%s: got %+v, %v", doc, o, err)
+	}
+	var got []string
+	for _, x := range list {
+		got = append(got, x.Path+": "+x.Message)
+	}
+	if text := strings.Join(got, "|"); text != want {
+		t.Errorf("%s:\ngot  %s\nwant %s", doc, text, want)
 	}
 }
 

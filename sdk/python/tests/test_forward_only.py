@@ -253,6 +253,14 @@ def test_the_schema_accepts_every_input_that_the_function_accepts(client, number
             client.start(target, {})
 
 
+def test_a_string_that_is_no_number_is_refused_with_the_declared_type(client: pawl.Client) -> None:
+    def body(cents: int, rate: float | None) -> None: ...
+
+    pawl.register(pawl.Function(body, "typed_numbers", rules="0.6"), client=client)
+    with pytest.raises(pawl.ClusterError, match="cents must be an integer; rate must be a number"):
+        client.start(pawl.workflow("typed_numbers"), {"cents": "abc", "rate": "abc"})
+
+
 @pytest.mark.parametrize(("old", "new"), [(None, "0.6"), ("0.6", None)])
 def test_an_open_execution_keeps_its_rules(client, old, new):
     reads_clock = False

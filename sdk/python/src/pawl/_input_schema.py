@@ -17,6 +17,7 @@ _MAX_CHARACTERS = 16 << 10  # The schema is stored in the definition. A larger o
 _MAX_UNION_DEPTH = 8  # A type alias may be a member of itself.
 
 # The first type is the declared one, which the console uses for its form. Pydantic coerces the others.
+# The server recognises these patterns, and reports the declared type if a string does not match.
 _SCALARS: dict[str, Schema] = {
     "none": {"type": "null"},
     "str": {"type": "string"},
