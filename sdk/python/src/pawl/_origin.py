@@ -39,6 +39,10 @@ class Origin:
             kind = TypeError if isinstance(error, TypeError) else ValueError
             raise kind(f"{self}: {subject}{error}") from None
 
+    def module_attribute(self) -> object:
+        """Returns the current value of the body's name in its module, or None if it is not a top-level function."""
+        return getattr(self._inner, "__globals__", {}).get(self.place[1])
+
     def activate(self, queue: str, served: bool) -> None:
         """Makes this the declaration that runs the tasks of the queue."""
         self._served |= served

@@ -19,6 +19,7 @@ from pawl._threads import log, run_to_end
 from pawl._transport.channel import ENABLE_SECONDS, Channel
 from pawl._transport.nodes import Backoff
 from pawl._worker.job import StepCode
+from pawl._worker.outer_decorator import warn_of_outer_decorator
 from pawl.api.v1 import function_pb2 as pb
 from pawl.api.v1.build_pb2 import RegisterBuildRequest
 from pawl.api.v1.cluster_pb2 import ClusterStatusRequest
@@ -90,6 +91,7 @@ def collect(declarations: Iterable[Declaration]) -> tuple[dict[str, StepCode], d
             owners[queue] = item
             item._origin.activate(queue, served=True)
             if isinstance(item, Function):
+                warn_of_outer_decorator(item)
                 functions[queue] = item._code()
             else:
                 code = StepCode(item.name, item._body, item._signature, item._asynchronous, item._inline)
