@@ -339,6 +339,26 @@ def test_a_stall_does_not_advise_a_rerun() -> None:
     assert run.run(lambda: a()).fault.endswith("restore the earlier code")
 
 
+@pytest.mark.parametrize(
+    ("start", "ending"), [(forward, "cancel --force"), (Execution, "cancel --force, or rerun it from an earlier call")]
+)
+def test_only_a_classic_stall_after_a_cleanup_advises_a_rerun(start: Callable[..., Execution], ending: str) -> None:
+    def buggy() -> float:
+        try:
+            return 1 / 0
+        finally:
+            undo()
+
+    assert start(buggy).end("undo").run().run(lambda: b()).fault.endswith(ending)
+
+
+def test_a_stall_keeps_an_error_message_that_mentions_a_rerun() -> None:
+    def body() -> None:
+        raise RuntimeError("fix the data, or rerun the import")
+
+    assert forward(body).fault.endswith("fix the data, or rerun the import")
+
+
 def test_a_compensation_that_is_declared_later_names_its_step() -> None:
     compensated = pawl.Step(lambda value=None: None, "a", compensation=undo)
     assert forward(lambda: a()).end("a").run(lambda: compensated()).calls["compensate.undo"].replaces == "a"

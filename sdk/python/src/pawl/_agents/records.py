@@ -111,7 +111,8 @@ def check_tool_result(tool: str, record: Any) -> None:
     if not isinstance(record, dict) or record.keys().isdisjoint(("output", "modelError", "error", "kind")):
         branch = enter("an agent")
         reason = f'the result of the tool {tool} must have the form {{"output": VALUE}}'
-        branch.machine.abort(branch, f"{reason}; fix the mock, or terminate the execution and rerun it")
+        rerun = branch.machine.classic_advice(", or terminate the execution and rerun it")
+        branch.machine.abort(branch, f"{reason}; fix the mock{rerun}")
 
 
 def check_skipped_tools(steps: AgentSteps, inputs: Iterable[Record]) -> None:

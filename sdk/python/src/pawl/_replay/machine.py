@@ -1,7 +1,6 @@
 """One run of a function, from its first line until it ends or is unloaded."""
 
 import contextvars
-import re
 import sys
 import threading
 from collections import deque
@@ -66,8 +65,6 @@ _MAX_RECORDS = 1_000_000
 _MAX_EVICTIONS = 100
 # Replaces the promise of a record, so that the two do not form a cycle that only the garbage collector frees.
 _DELIVERED = Promise()
-# The end of a stall reason that does not apply to a forward-only execution.
-_RERUN_ADVICE = re.compile(r", or (terminate the execution and )?rerun [a-z ]+$")
 _HANDLES_BUG = "the function makes a call in an except, finally or with block while it handles a programming error"
 
 
@@ -214,8 +211,11 @@ class Machine:
     def stall(self, reason: str, mismatch: bool = False, error: BaseException | None = None) -> None:
         """Records the first fault, and makes all branches end. Any thread may call it."""
         if not self.stopping:
-            reason = _RERUN_ADVICE.sub("", reason) if self.forward_only else reason
             self.fault, self.mismatch, self.fault_error, self.stopping = reason, mismatch, error, True
+
+    def classic_advice(self, text: str) -> str:
+        """Returns the part of a stall reason that recommends a classic repair, or "" in a forward-only execution."""
+        return "" if self.forward_only else text
 
     def stall_on_bug(self, problem: str, error: BaseException) -> None:
         """Stalls because of an exception, and reports the effects that ran while it was handled."""
@@ -714,7 +714,7 @@ class Machine:
                 if not record.changed_arguments:
                     self.outbox.append(CallNote(ref=record.ref, kind=CallNote.CHANGED_ARGUMENTS))
         except Stall as stall:
-            self.stall(str(stall), mismatch=True)
+            self.stall(f"{stall}{self.classic_advice(stall.classic_advice)}", mismatch=True)
             return False
         return True
 
@@ -823,7 +823,7 @@ class Machine:
         if call.kind in EFFECTS or call.kind == CALLBACK:  # An effect may have happened, and a dropped URL is invalid.
             self.stall(
                 f"the function waits for {ref}, but an earlier run dropped that call; "
-                "restore the earlier code, or rerun from that call",
+                f"restore the earlier code{self.classic_advice(', or rerun from that call')}",
                 mismatch=True,
             )
             return True

@@ -337,7 +337,8 @@ class Matcher:
         if proceeds and (undo := first_unused(self._cleanups)) and undo.id <= last_id:
             raise Stall(
                 f"the recorded call {undo.ref} ran while a bug was unwinding the function, and may have undone earlier "
-                "work; end the execution with cancel --force, or rerun it from an earlier call"
+                "work; end the execution with cancel --force",
+                classic_advice=", or rerun it from an earlier call",
             )
         self._verify_waits(last_id)
         if self._unused:

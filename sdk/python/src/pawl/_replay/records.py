@@ -47,7 +47,11 @@ AGAIN = "__again"
 
 
 class Stall(Exception):
-    """The code does not match its records."""
+    """The code does not match its records. classic_advice ends the reason unless the execution is forward-only."""
+
+    def __init__(self, reason: str, classic_advice: str = "") -> None:
+        super().__init__(reason)
+        self.classic_advice = classic_advice
 
 
 class Observer(Protocol):
