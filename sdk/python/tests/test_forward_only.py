@@ -136,7 +136,7 @@ def test_retry_skips_a_call_that_needs_resolve(shared_sandbox, action, expected)
     assert set(skipped.remedy.actions) == {"result", "error", "again"}
     with pytest.raises(ValueError, match="exactly one of"):
         order.resolve("take_money", happened=True, **action)
-    order.resolve(skipped.remedy.call, **action)
+    order.resolve(skipped.remedy.call_id, **action)
     with pytest.raises(pawl.ExecutionFailed, match="declined") if "error" in action else contextlib.nullcontext():
         order.result()
     assert list(effects.values()) == expected

@@ -13,7 +13,7 @@ PACKAGE = Path(__file__).parent.parent / "src/pawl"
 LAYERS = [
     "_gevent",
     "api _context _duration _origin _otel _resources _threads _version",
-    "_effects _plans",
+    "_advice _effects _plans",
     "_errors _settings _step_defaults _tracing",
     "_values",
     "_payload",

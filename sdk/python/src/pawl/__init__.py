@@ -1,6 +1,7 @@
 """Durable functions for Pawl. Declare them with `step` and `durable`, and run them with `serve`."""
 
 from pawl import aio
+from pawl._advice import Advice
 from pawl._callbacks import Callback, CallbackFuture, callback
 from pawl._calls import (
     Signal,
@@ -93,7 +94,8 @@ from pawl._worker.stall import Stall
 from pawl._worker.worker import Worker, serve
 
 __all__ = [
-    "AlreadyExists", "AsyncClient", "AsyncExecution", "Attempt", "BadSignal", "CallError", "Callback", "CallbackFuture",
+    "Advice", "AlreadyExists", "AsyncClient", "AsyncExecution", "Attempt", "BadSignal", "CallError", "Callback",
+    "CallbackFuture",
     "Canceled", "Change", "Chunk", "Client", "ClusterError", "Conflict", "Cron", "Dropped", "Endpoint", "EntityRef",
     "Event", "Execution", "ExecutionFailed", "ExecutionInfo", "Failure", "Finding", "Function", "Future", "InlineStep",
     "LeaseLost", "Misconfigured", "NoNamespace", "NotFound", "Overloaded", "PawlError", "PayloadError", "PayloadKeys",

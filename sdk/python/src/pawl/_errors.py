@@ -3,6 +3,7 @@
 from datetime import timedelta
 from typing import Any
 
+from pawl._advice import Advice
 from pawl._effects import RemainingEffect
 from pawl._plans import RepairPlan
 from pawl.api.v1.common_pb2 import ErrorDetail
@@ -188,8 +189,10 @@ class ClusterError(PawlError):
         execution_id: The execution that has the idempotency key, for `AlreadyExists`.
         retry_after: The delay in seconds that the cluster suggests, or 0.
         plan: For a `Conflict`, the plan of a repair that only lacks confirmation. Otherwise None.
+        advice: The CLI commands that the message recommends for a forward-only function or a build.
     """
 
+    advice: tuple[Advice, ...] = ()
     _development_cluster = ""  # the id of the `pawl dev` server that refused a request for another cluster
     _from_proxy = False  # The HTTP response does not identify a Pawl node.
 
@@ -290,4 +293,5 @@ def from_detail(detail: ErrorDetail) -> ClusterError:
     error.problems = [(problem.path, problem.message) for problem in detail.problems]
     error.retry_after = detail.retry_after_millis / 1000
     error.plan = RepairPlan._of(detail.plan) if detail.HasField("plan") else None
+    error.advice = tuple(map(Advice._of, detail.advice))
     return error

@@ -409,10 +409,10 @@ class Injector:
             self._late.pop(call, None)
             self._outages.pop(call, None)
             with suppress(Conflict):  # The next attempt has just started.
-                execution.resolve(remedy.call, again=True)
+                execution.resolve(remedy.call_id, again=True)
             return True
         if self._disturbed and any(t.ref == remedy.call and t.kind == _CHILD for t in self._tasks(execution.id)):
-            execution.resolve(remedy.call, error="")  # A classic child has run out of retries.
+            execution.resolve(remedy.call_id, error="")  # A classic child has run out of retries.
             return True
         return False
 

@@ -33,6 +33,7 @@ from pawl._errors import ExecutionFailed, PayloadError, cluster_error
 from pawl._payload import Decoder, decoder_of, encode, encode_object, encode_signal, error_details
 from pawl._plans import RepairPlan
 from pawl._threads import log, run_to_end
+from pawl._transport.namespace import with_namespace_flag
 from pawl.api.v1 import execution_pb2 as pb
 from pawl.api.v1.stream_pb2 import StreamExecutionRequest
 from pawl.api.v1.task_pb2 import UpdateTaskRequest
@@ -393,7 +394,7 @@ class AsyncExecution(Generic[T]):
         """Applies exactly one action to a call of a forward-only execution. `why` lists the actions that apply.
 
         Args:
-            call: The reference name of the call, or `Remedy.call`.
+            call: `Remedy.call_id`, or the reference name of a call in the current round.
             result: Completes a waiting call with this value, without running it.
             error: Fails a waiting call with this message. An empty message delivers the call's last error.
             again: Runs a waiting call again with its idempotency key.
@@ -410,7 +411,8 @@ class AsyncExecution(Generic[T]):
         request = resolve_request(result, error, **flags)
         request.execution_id, request.call, request.reason = self.id, call, reason
         await self._link.require("forward_only")
-        await self._write(request)
+        if warning := (await self._write(request)).warning:
+            log.warning("execution %s: %s", self.id, with_namespace_flag(warning, self._link.settings.namespace))
 
     async def plan_retry(
         self,

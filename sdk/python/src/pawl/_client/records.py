@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Any, Self
 
+from pawl._advice import Advice
 from pawl.api.v1 import call_pb2, execution_pb2, schedule_pb2, stream_pb2, task_pb2
 
 
@@ -95,6 +96,8 @@ class ExecutionInfo:
     """Whether the execution has the rules of `pawl.durable`."""
     stalled_at: str = ""
     """The name of the step or child at which the execution is stalled, or "$function" for its own code."""
+    canceled: bool = field(default=False, compare=False)
+    """Whether the status is TERMINATED because of a cancellation, and no compensation has failed or remains."""
 
     @classmethod
     def _of(cls, x: execution_pb2.Execution) -> Self:
@@ -123,6 +126,7 @@ class ExecutionInfo:
             x.build,
             x.forward_only,
             x.stalled_at,
+            x.canceled,
         )
 
 
@@ -198,12 +202,15 @@ class Remedy:
 
     Attributes:
         execution_id: The execution to act on, which may be a descendant or the holder of a lock.
-        call: The argument for `Execution.resolve`. It is empty if the function's own code is stalled.
+        call: The reference name of a stalled call, or the id of a call with an unknown outcome. It is empty if the
+            function's own code is stalled.
         name: The name of the step or child.
         retry: Whether `Execution.retry` continues this work.
         actions: The keyword arguments that `Execution.resolve` accepts for the call, such as "again".
         idempotency_key: The key with which you can look up the effect in the other system.
         error: The type, message and stack of the last error, if there is one.
+        call_id: The argument for `Execution.resolve`. Unlike a reference name, it never selects the call of a later
+            round. It equals `call` if the server is too old to report it.
     """
 
     execution_id: str
@@ -213,12 +220,14 @@ class Remedy:
     actions: tuple[str, ...]
     idempotency_key: str
     error: dict[str, Any] = field(hash=False)
+    call_id: str = field(default="", compare=False)
 
     @classmethod
     def _of(cls, r: execution_pb2.Remedy) -> Self:
         names = {number: name.lower() for name, number in execution_pb2.ResolveCallRequest.Action.items()}
         actions = tuple(names[action] for action in r.actions if action in names)
-        return cls(r.execution_id, r.call, r.name, r.retry, actions, r.idempotency_key, object_of(r.error))
+        error = object_of(r.error)
+        return cls(r.execution_id, r.call, r.name, r.retry, actions, r.idempotency_key, error, r.call_id or r.call)
 
 
 @dataclass(frozen=True)
@@ -230,10 +239,13 @@ class WaitReason:
     ref: str
     until: datetime | None
     remedy: Remedy | None = None
+    advice: tuple[Advice, ...] = field(default=(), compare=False)
+    """The CLI commands that the text recommends."""
 
     @classmethod
     def _of(cls, r: execution_pb2.WaitReason) -> Self:
-        return cls(r.kind, r.text, r.ref, time_of(r, "until"), Remedy._of(r.remedy) if r.HasField("remedy") else None)
+        remedy = Remedy._of(r.remedy) if r.HasField("remedy") else None
+        return cls(r.kind, r.text, r.ref, time_of(r, "until"), remedy, tuple(map(Advice._of, r.advice)))
 
 
 @dataclass(frozen=True)
