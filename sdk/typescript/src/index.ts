@@ -17,6 +17,7 @@ export {
 export { setState, shield, since, sleep, sleepUntil, spawn, uuid, waitFor, type WaitOptions } from './calls.js'
 export { check, type CheckOptions, type Finding } from './check.js'
 export type { Api } from './client/api.js'
+export type { Advice } from './advice.js'
 export { Client } from './client/client.js'
 export type { ApplyOptions, BulkOptions, ClientOptions, SearchOptions, StartOptions } from './client/client.js'
 export { type Execution, ExecutionFailed, type OperationOptions, type SignalOptions } from './client/execution.js'

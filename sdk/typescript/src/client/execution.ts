@@ -1,4 +1,5 @@
 import { writeFile } from 'node:fs/promises'
+import type { Advice } from '../advice.js'
 import { parseError } from '../errors.js'
 import { Execution_Status, type RetryExecutionResponse, type WaitExecutionResponse } from '../gen/execution_pb.js'
 import { warnOfIgnoredInput } from '../log.js'
@@ -9,6 +10,7 @@ import { Backoff, pause } from '../rpc/backoff.js'
 import type { CallOptions } from '../rpc/connection.js'
 import { PawlError } from '../rpc/error.js'
 import { requireFeature } from '../rpc/features.js'
+import { withNamespaceFlag } from '../rpc/namespace.js'
 import type { Signal } from '../signal.js'
 import type { JsonObject } from '../types.js'
 import { checkKeys } from '../validation.js'
@@ -17,7 +19,7 @@ import type { Client } from './client.js'
 import { type RemainingCompensation, remainingCompensation, selectionOf } from './compensations.js'
 import { type Change, changes, type Chunk, chunks, ignoreTemporary, stateVersions } from './follow.js'
 import { type ExecutionInfo, executionInfo, type Status, statusName, type TaskInfo, taskInfo } from './info.js'
-import { encodeResolution, type Remedy, remedyOf, type Resolution } from './remedies.js'
+import { adviceIn, encodeResolution, type Remedy, remedyOf, type Resolution } from './remedies.js'
 import { nameList, type RerunOptions, type RestartOptions, type RetryOptions, type UpgradeOptions } from './repairs.js'
 import { withStall } from './stall.js'
 
@@ -224,12 +226,17 @@ export class Execution<Out = JsonObject> {
     return recording
   }
 
-  /** Returns the reasons why the execution is waiting. The stalls of a forward-only execution have a `remedy`. */
-  async why(options?: CallOptions): Promise<{ kind: string; ref: string; text: string; remedy?: Remedy }[]> {
+  /**
+   * Returns the reasons why the execution is waiting. The stalls of a forward-only execution have a `remedy`, and
+   * `advice` has the CLI commands that a text recommends.
+   */
+  async why(
+    options?: CallOptions,
+  ): Promise<{ kind: string; ref: string; text: string; remedy?: Remedy; advice?: Advice[] }[]> {
     const { reasons } = await this.api.explain({ id: this.id }, options)
     return reasons.map((reason) => {
       const { kind, ref, text, remedy } = reason
-      return { kind, ref, text, ...(remedy && { remedy: remedyOf(reason) }) }
+      return { kind, ref, text, ...(remedy && { remedy: remedyOf(reason) }), ...adviceIn(reason) }
     })
   }
 
@@ -353,7 +360,8 @@ export class Execution<Out = JsonObject> {
   /**
    * Applies a decision to one call of a forward-only execution. {@link Execution.why} lists the decisions that apply.
    *
-   * @param call - The reference name of the call, such as `charge__2`, or the id of one of its tasks.
+   * @param call - The `callId` of a {@link Remedy}, the id of one of the call's tasks, or a reference name in the
+   * current round, such as `charge__2`.
    * @param options - `dryRun` only checks the request.
    * @throws {@link PawlError} with the code `conflict` if a worker is running the call, or if the decision does not apply.
    * @throws `TypeError` if the resolution or an option is invalid.
@@ -367,7 +375,9 @@ export class Execution<Out = JsonObject> {
     checkKeys(options, ['dryRun', 'reason', 'signal'])
     const request = { ...this.request(options), call, dryRun: options.dryRun, ...encodeResolution(resolution) }
     await requireFeature(this.client.connection, 'forward_only', options)
-    this.position = (await this.api.resolve(request, options)).position || this.position
+    const { position, warning } = await this.api.resolve(request, options)
+    const { namespace } = this.client.connection.settings
+    this.repaired({ position: position || this.position, warning: withNamespaceFlag(warning, namespace) })
   }
 
   /** Returns the plan of {@link Execution.retry} with the same options, and changes nothing. */

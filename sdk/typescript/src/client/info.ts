@@ -31,6 +31,8 @@ export interface ExecutionInfo {
   build?: string
   /** True for a forward-only execution, and otherwise absent. */
   forwardOnly?: boolean
+  /** True if a cancellation has ended the execution, and no compensation has failed or remains. Otherwise absent. */
+  canceled?: boolean
   /** The code of the function, or of one of its steps, cannot continue until it is fixed. */
   stalled: boolean
   /** The error that stalls the execution, or an empty string. */
@@ -130,6 +132,7 @@ export function executionInfo(e: Execution): ExecutionInfo {
     correlation,
     ...(e.build && { build: e.build }),
     ...(e.forwardOnly && { forwardOnly: true }),
+    ...(e.canceled && { canceled: true }),
     context: e.context,
     ...health,
     ...{ unknownOutcomes, assumedRetries, differentInputs, uncertainCalls },

@@ -1,5 +1,6 @@
 // Describes the stalls of forward-only executions, and the decisions that resolve them.
 import { inspect } from 'node:util'
+import { type Advice, adviceOf } from '../advice.js'
 import { ResolveCallRequest_Action as Action, type WaitReason } from '../gen/execution_pb.js'
 import { parse } from '../json.js'
 import { encode, isObject } from '../payload.js'
@@ -20,12 +21,22 @@ export type Resolution = { result: unknown } | { error: string } | 'again' | 'ha
 export interface Remedy {
   /** The execution that has made the call. It may be a descendant of the requested one. */
   executionId: string
-  /** The first argument for {@link Execution.resolve}. It is empty if the function's own code is stalled. */
+  /**
+   * The reference name of a stalled call, or the id of a call with an unknown outcome. It is empty if the function's
+   * own code is stalled.
+   */
   call: string
+  /**
+   * The first argument for {@link Execution.resolve}. Unlike a reference name, it never selects the call of a later
+   * round. It equals `call` if the server is too old to report it.
+   */
+  callId: string
   /** The name of the step or child. */
   name: string
   /** A human-readable explanation. */
   text: string
+  /** The CLI commands that the text recommends, if there are any. */
+  advice?: Advice[]
   /** Whether {@link Execution.retry} continues this work. */
   retry: boolean
   /** The kinds of {@link Resolution} that the call accepts. */
@@ -45,12 +56,19 @@ const actions = new Map<Remedy['actions'][number], Action>([
   ['new-work', Action.NEW_WORK],
 ])
 
-export function remedyOf({ remedy, text }: WaitReason): Remedy | undefined {
+export function remedyOf(reason: WaitReason): Remedy | undefined {
+  const { remedy, text } = reason
   if (!remedy) return undefined
   const { executionId, call, name, retry, idempotencyKey } = remedy
   const allowed = [...actions].flatMap(([key, action]) => (remedy.actions.includes(action) ? key : []))
   const error = parse(remedy.error || '{}') as JsonObject
-  return { executionId, call, name, text, retry, actions: allowed, idempotencyKey, error }
+  const callId = remedy.callId || call
+  return { executionId, call, callId, name, text, ...adviceIn(reason), retry, actions: allowed, idempotencyKey, error }
+}
+
+/** Returns the member `advice` for a wait reason, or no member if the reason recommends no command. */
+export function adviceIn({ advice }: WaitReason): { advice?: Advice[] } {
+  return advice.length > 0 ? { advice: advice.map(adviceOf) } : {}
 }
 
 /** Validates a resolution, and returns its request fields. */

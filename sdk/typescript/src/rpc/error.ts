@@ -1,4 +1,5 @@
 import { fromBinary } from '@bufbuild/protobuf'
+import { type Advice, adviceOf } from '../advice.js'
 import { type ErrorDetail, ErrorDetailSchema } from '../gen/common_pb.js'
 import { type RepairPlan, repairPlan } from '../repair-plan.js'
 
@@ -21,6 +22,8 @@ export class PawlError extends Error {
   retryAfterMillis = 0
   /** The plan of a repair that was rejected only because this plan was not confirmed. */
   plan?: RepairPlan
+  /** The CLI commands that the message recommends for a forward-only function or a build, if there are any. */
+  declare advice?: Advice[]
   /** @internal */
   leaderAddress = ''
   /** @internal The HTTP response does not identify a Pawl node. */
@@ -56,6 +59,7 @@ export function fromDetail(detail: ErrorDetail): PawlError {
   const retryAfterMillis = Number(detail.retryAfterMillis)
   const error = new PawlError(detail.code, message, detail.definite)
   if (detail.plan) error.plan = repairPlan(detail.plan)
+  if (detail.advice.length > 0) error.advice = detail.advice.map(adviceOf)
   return Object.assign(error, { field, executionId, leaderAddress, problems, retryAfterMillis })
 }
 

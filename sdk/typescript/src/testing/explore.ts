@@ -333,7 +333,7 @@ export class Injector<Out> {
     const [stall] = await stalledCalls(this.harness.client, id)
     if (!stall) return false
     this.resumes++
-    const { executionId, call, idempotencyKey, actions } = stall
+    const { executionId, call, callId, idempotencyKey, actions } = stall
     const outage = `${idempotencyKey} ${call}`
     if (this.outages.get(outage) === 'cancel stalled') {
       this.outages.set(outage, 'outage after')
@@ -342,7 +342,7 @@ export class Injector<Out> {
     } else {
       this.outages.delete(outage)
       const resolution = actions.includes('again') ? 'again' : { error: '' }
-      await this.harness.client.execution(executionId).resolve(call, resolution).catch(ignoreEnded)
+      await this.harness.client.execution(executionId).resolve(callId, resolution).catch(ignoreEnded)
     }
     return true
   }
