@@ -84,5 +84,10 @@ func (e *Execution[Out]) RetryStalled(ctx context.Context) (skipped []*apiv1.Wai
 		return nil, e.did("retry", &Error{Code: "conflict", Message: "the execution is not forward-only; use Retry or RetryNow", Definite: true})
 	}
 	resp, err := e.client.executions.Retry(ctx, &apiv1.RetryExecutionRequest{ExecutionId: e.ID})
+	for _, r := range resp.GetSkipped() {
+		if m := r.Remedy; m != nil && m.CallId == "" { // A server of version 0.6.0 reports only Call.
+			m.CallId = m.Call
+		}
+	}
 	return resp.GetSkipped(), e.did("retry", err)
 }

@@ -57,7 +57,7 @@ func TestEveryKindOfEffectWaitsWithoutOnError(t *testing.T) {
 			t.Errorf("%s: got %v, %v; want the function to receive the error", kind, failed, err)
 		}
 		e := start(s, f, call{Kind: kind})
-		s.must(e.Resolve(s.ctx, sdktest.WaitStalled(s.Cluster, e)[0].Remedy.Call, pawl.ResolveError("given up")))
+		s.must(e.Resolve(s.ctx, sdktest.WaitStalled(s.Cluster, e)[0].Remedy.CallId, pawl.ResolveError("given up")))
 		wantResult(s, e, "true")
 	}
 }

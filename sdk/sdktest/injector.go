@@ -47,7 +47,7 @@ type injector struct {
 	started chan struct{} // closed when root is set
 	running atomic.Int32  // attempts
 	slow    sync.Map      // slowCall by callID
-	outages sync.Map      // the idempotency key of each call whose attempts fail with errOutage, by callID
+	outages sync.Map      // the first pawl.Attempt of each call whose attempts fail with errOutage, by callID
 	repeats repetition
 
 	// Only the test's goroutine uses these fields.
@@ -108,7 +108,8 @@ func (x *injector) runStep(a pawl.Attempt, run func() error, crash func()) error
 	if err := x.delayRetry(a); err != nil {
 		return err
 	}
-	if key, _ := x.outages.Load(callID{a.Execution, a.Ref}); key == a.IdempotencyKey { // A later round reuses the reference name.
+	// The keys are compared because a later round reuses the reference name.
+	if first, ok := x.outages.Load(callID{a.Execution, a.Ref}); ok && first.(pawl.Attempt).IdempotencyKey == a.IdempotencyKey {
 		return errOutage
 	}
 	kinds := []string{crashAfter, cancelDuring, failBefore, failAfter, retryAfter}
@@ -137,7 +138,7 @@ func (x *injector) runStep(a pawl.Attempt, run func() error, crash func()) error
 		return x.slowDown(a, timeout+time.Second)
 	case outageAfter:
 		_ = run() // The effect happens, but its response is lost.
-		x.outages.Store(callID{a.Execution, a.Ref}, a.IdempotencyKey)
+		x.outages.Store(callID{a.Execution, a.Ref}, a)
 		return errOutage
 	case failAfter, retryAfter:
 		_ = run() // The injected failure replaces the result.

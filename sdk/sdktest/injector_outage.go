@@ -56,10 +56,10 @@ func (x *injector) continueCall(ctx context.Context, r *apiv1.WaitReason) error 
 
 // endOutages runs the calls that are still in an outage after the run, such as those of a detached execution.
 func (x *injector) endOutages(ctx context.Context, skipper testcluster.Skipper) {
-	for id := range x.outages.Range {
+	for id, first := range x.outages.Range {
 		x.outages.Delete(id)
-		call := id.(callID)
-		x.noteError(x.execution(call.execution).Resolve(ctx, call.ref, pawl.ResolveAgain()))
+		a := first.(pawl.Attempt)
+		x.noteError(x.execution(a.Execution).Resolve(ctx, a.Task, pawl.ResolveAgain()))
 		x.noteError(skipper.Skip(ctx, 0))
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
@@ -120,4 +121,25 @@ func TestExploreTriesEveryFaultOfAForwardOnlyFunction(t *testing.T) {
 			t.Errorf("%s: got tried=%v and completed=%v, want completed=%v", faults, tried, got, want)
 		}
 	}
+}
+
+func TestExploreEndsTheOutageOfACallThatOutlastsTheRun(t *testing.T) {
+	var attempts atomic.Int32
+	notify := pawl.NewStep("notify_later", func(context.Context, int) (int32, error) { return attempts.Add(1), nil })
+	notice := pawl.NewDurable("detached_notice", func(c *pawl.Context, n int) (int32, error) { return notify.Call(c, n) })
+	f := pawl.NewDurable("detaching_order", func(c *pawl.Context, n int) (string, error) {
+		id, err := notice.Detach(c, n)
+		if err != nil {
+			return "", err
+		}
+		return id, pawl.Sleep(c, 3*time.Second) // The notice fails more than once meanwhile.
+	})
+	c := serve(t, f, notice, notify)
+	sdktest.Explore(c, f, sdktest.Scenario[int, string]{Faults: []string{"outage after notify_later"}, Check: func(o sdktest.Outcome[string]) error {
+		info, err := notice.Execution(c.Client, o.Output).Info(t.Context())
+		if info.GetStatus() != apiv1.Execution_COMPLETED || attempts.Load() != 2 {
+			return fmt.Errorf("got %v and the error %v after %d attempts, want a notice that has completed after 2", info, err, attempts.Load())
+		}
+		return nil
+	}})
 }
