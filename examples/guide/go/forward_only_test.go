@@ -48,7 +48,7 @@ func TestCallWithoutOnErrorWaits(t *testing.T) {
 	ctx, cluster := t.Context(), serve(t, sdktest.Only(exactPostage, liveRate))
 	run := sdktest.Begin(cluster, exactPostage, destination{"Atlantis"})
 	stalls := sdktest.WaitStalled(cluster, run)
-	err := run.Resolve(ctx, "live_rate", pawl.ResolveResult(700))
+	err := run.Resolve(ctx, stalls[0].Remedy.CallId, pawl.ResolveResult(700))
 	if len(stalls) != 1 || err != nil {
 		t.Fatalf("got %v and %v, want one stall that can be resolved", stalls, err)
 	}

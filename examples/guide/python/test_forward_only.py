@@ -40,7 +40,7 @@ def test_a_call_without_on_error_waits() -> None:
     with Sandbox(exact_postage, live_rate) as pawl_sandbox:
         run = exact_postage.start("Atlantis")
         stalls = pawl_sandbox.wait_stalled(run)
-        run.resolve("live_rate", result=700)
+        run.resolve(stalls[0].remedy.call_id, result=700)
         assert [stall.ref for stall in stalls] == ["live_rate"]
         assert run.result() == 700
 

@@ -37,7 +37,7 @@ test('a call without onError waits', async (t) => {
   const kit = await testKit(t)
   const run = await kit.start(exactPostage, { address: 'Atlantis' })
   const stalls = await kit.waitForStall(run)
-  await run.resolve('live_rate', { result: 700 })
+  await run.resolve(stalls[0].callId, { result: 700 })
   assert.equal(stalls.length, 1)
   assert.equal(await run.result(), 700)
 })
