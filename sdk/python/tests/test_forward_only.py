@@ -136,7 +136,7 @@ def test_retry_skips_a_call_that_needs_resolve(shared_sandbox, action, expected)
     assert set(skipped.remedy.actions) == {"result", "error", "again"}
     with pytest.raises(ValueError, match="exactly one of"):
         order.resolve("take_money", happened=True, **action)
-    order.resolve(skipped.remedy.call, **action)
+    order.resolve(skipped.remedy.call_id, **action)
     with pytest.raises(pawl.ExecutionFailed, match="declined") if "error" in action else contextlib.nullcontext():
         order.result()
     assert list(effects.values()) == expected
@@ -251,6 +251,14 @@ def test_the_schema_accepts_every_input_that_the_function_accepts(client, number
     if annotation is not Label:  # Its configuration leaves the schema unconstrained.
         with pytest.raises(pawl.ClusterError, match="input"):
             client.start(target, {})
+
+
+def test_a_string_that_is_no_number_is_refused_with_the_declared_type(client: pawl.Client) -> None:
+    def body(cents: int, rate: float | None) -> None: ...
+
+    pawl.register(pawl.Function(body, "typed_numbers", rules="0.6"), client=client)
+    with pytest.raises(pawl.ClusterError, match="cents must be an integer; rate must be a number"):
+        client.start(pawl.workflow("typed_numbers"), {"cents": "abc", "rate": "abc"})
 
 
 @pytest.mark.parametrize(("old", "new"), [(None, "0.6"), ("0.6", None)])
