@@ -48,16 +48,16 @@ func TestExamplePurchasesStallUntilTheOutageEnds(t *testing.T) {
 	_, addrs := startDev(t, "--example", "--nodes", "1")
 	c, s := dialDev(t, addrs), shell{t, []string{"PAWL_ADDR=" + addrs[0]}}
 	list := func(query string) []*apiv1.Execution {
-		page, err := c.Executions().List(t.Context(), &apiv1.ListExecutionsRequest{Definition: "purchase", Query: query})
+		page, err := c.Executions().List(t.Context(), &apiv1.ListExecutionsRequest{Definition: "example_purchase", Query: query})
 		if err != nil {
 			t.Fatal(err)
 		}
 		return page.Executions
 	}
 	var stalled []*apiv1.Execution
-	testwait.Until(t, "a purchase has stalled", func() bool { return len(list("stalledAt = book_courier")) > 0 })
+	testwait.Until(t, "a purchase has stalled", func() bool { return len(list("stalledAt = example_book_courier")) > 0 })
 	testwait.Until(t, "all purchases have stalled", func() bool {
-		stalled = list("stalledAt = book_courier")
+		stalled = list("stalledAt = example_book_courier")
 		return len(stalled) >= maxOpen
 	})
 	// The last purchase took several seconds to stall, in which a shop without a limit would have started more.
@@ -68,12 +68,12 @@ func TestExamplePurchasesStallUntilTheOutageEnds(t *testing.T) {
 		t.Errorf("got %s, want the courier's error", got)
 	}
 
-	purchase := pawl.RemoteFunction[any, struct{ Receipt, Tracking string }]("purchase")
+	purchase := pawl.RemoteFunction[any, struct{ Receipt, Tracking string }]("example_purchase")
 	s.want(0, "execution", "cancel", stalled[0].Id)
 	testwait.Until(t, "the canceled purchase has ended", func() bool { return len(list("status = TERMINATED")) == 1 })
 
-	id := strings.TrimSpace(s.want(0, "execution", "start", "end_courier_outage").out)
-	report, err := pawl.RemoteFunction[any, struct{ Retried int }]("end_courier_outage").Execution(c, id).Wait(t.Context())
+	id := strings.TrimSpace(s.want(0, "execution", "start", "example_end_outage").out)
+	report, err := pawl.RemoteFunction[any, struct{ Retried int }]("example_end_outage").Execution(c, id).Wait(t.Context())
 	if err != nil || report.Retried == 0 {
 		t.Errorf("got %+v and the error %v, want retried purchases", report, err)
 	}
@@ -88,35 +88,6 @@ func TestExamplePurchasesStallUntilTheOutageEnds(t *testing.T) {
 	}
 }
 
-func TestExampleKeepsAUsersDefinitionNamedPurchase(t *testing.T) {
-	seed.SkipIfShort(t)
-	t.Parallel()
-	data := t.TempDir()
-	dev, addrs := startDev(t, "--nodes", "1", "--data", data)
-	shell{t, []string{"PAWL_ADDR=" + addrs[0]}}.want(0, "definition", "apply", write(t, "purchase.json", oneStep("purchase", "1", "own_step")))
-	dev.end(t)
-
-	_, addrs = startDev(t, "--example", "--nodes", "1", "--data", data)
-	c, s := dialDev(t, addrs), shell{t, []string{"PAWL_ADDR=" + addrs[0]}}
-	count := func(definition, query string) int {
-		page, err := c.Executions().List(t.Context(), &apiv1.ListExecutionsRequest{Definition: definition, Query: query})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return len(page.Executions)
-	}
-	testwait.Until(t, "the shop's worker has run an order", func() bool { return count("example_order", "status = FAILED") > 0 })
-	if got := count("purchase", ""); got != 0 {
-		t.Errorf("got %d executions of the user's definition, want 0", got)
-	}
-	if got := s.want(0, "definition", "get", "purchase").out; !strings.Contains(got, "own_step") {
-		t.Errorf("got %s, want the user's definition", got)
-	}
-	if got := s.want(0, "retention", "list").out; strings.Contains(got, "purchase") {
-		t.Errorf("got %s, want no rule for the user's definition", got)
-	}
-}
-
 func TestExampleBeginsTheOutageAgainAfterARestart(t *testing.T) {
 	seed.SkipIfShort(t)
 	t.Parallel()
@@ -128,10 +99,10 @@ func TestExampleBeginsTheOutageAgainAfterARestart(t *testing.T) {
 			t.Errorf("got %s, want example_courier off", got)
 		}
 		testwait.Until(t, "the shop has registered its function", func() bool {
-			_, err := c.Definitions().Get(t.Context(), &apiv1.GetDefinitionRequest{Name: "end_courier_outage"})
+			_, err := c.Definitions().Get(t.Context(), &apiv1.GetDefinitionRequest{Name: "example_end_outage"})
 			return err == nil
 		})
-		s.want(0, "execution", "start", "end_courier_outage", "--wait")
+		s.want(0, "execution", "start", "example_end_outage", "--wait")
 		c.Close()
 		dev.end(t)
 	}

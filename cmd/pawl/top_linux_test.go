@@ -58,7 +58,7 @@ func TestTerminalGetsTheExampleAndALiveTop(t *testing.T) {
 	dev := watchOn(t, keys, screen, "dev", "--listen", "127.0.0.1:0")
 	addr := dev.sees(`console +http://(.*)/`)
 	dev.sees(addr + "/docs")
-	dev.sees("pawl --address " + addr + " execution start end_courier_outage")
+	dev.sees("pawl --address " + addr + " execution start example_end_outage")
 	for _, key := range []string{"\x03", "q"} {
 		keys, screen := terminal(t)
 		top := watchOn(t, keys, screen, "top", "--address", addr)

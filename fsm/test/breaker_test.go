@@ -193,7 +193,7 @@ func TestPollTimeoutCountsFromTheClosing(t *testing.T) {
 	w.must(&command.HoldKey{Policy: "p", Key: "x", Reason: "maintenance"})
 	id := w.startKey("a", "x")
 	w.tick(95_000)
-	w.wantWhy(id, state.WhyHold, "(maintenance). Close it with `pawl policy close p --key \"x\"`")
+	w.wantWhy(id, state.WhyHold, "(maintenance). Close it with `pawl policy close p --key x`")
 	w.must(&command.HoldKey{Policy: "p", Key: "x", Release: true})
 	w.tick(9_999)
 	w.wantStatus(id, types.Running)

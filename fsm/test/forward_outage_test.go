@@ -96,7 +96,7 @@ func TestForwardStallOfAPinnedExecutionNamesTheMove(t *testing.T) {
 	f.reports(command.AdvanceFunction{Calls: []command.Call{localStep("ship")}, Then: command.ThenSuspend})
 	failed := f.keepsFailing("shop/1:ship", 8)
 	deploy("shop/2")
-	if got, want := f.wantStalledStep(true).Text, "`pawl execution upgrade "+f.id.String()+" --build 'shop/2'`"; !strings.Contains(got, want) {
+	if got, want := f.wantStalledStep(true).Text, "`pawl execution upgrade "+f.id.String()+" --build shop/2`"; !strings.Contains(got, want) {
 		t.Fatalf("got %q, want %s", got, want)
 	}
 	f.operates(&command.UpgradeExecution{Exec: f.id, Build: "shop/2", Confirmation: askFirst})

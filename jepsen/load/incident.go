@@ -73,7 +73,8 @@ func (b *Bench) incidents(ctx context.Context, out *Figures) (err error) {
 		x := &incidentRun{Bench: b, shop: s, Incident: Incident{Orders: orders}}
 		for _, phase := range []func(context.Context) error{x.beginOutage, x.examine, x.killLeader, x.recover} {
 			if err := phase(working); err != nil {
-				return fmt.Errorf("incident with %d orders: %w", orders, err)
+				sofar, _ := json.Marshal(append(out.Incidents, x.Incident)) // The results have only numbers and strings.
+				return fmt.Errorf("incident with %d orders: %w\nresults so far: %s", orders, err, sofar)
 			}
 		}
 		out.Incidents = append(out.Incidents, x.Incident)

@@ -17,12 +17,12 @@ type outageReport struct {
 }
 
 // endOutage repairs the simulated courier, and then retries the stalled purchases. The console has a button for it.
-var endOutage = pawl.NewDurable("end_courier_outage", func(c *pawl.Context, none struct{}) (outageReport, error) {
+var endOutage = pawl.NewDurable("example_end_outage", func(c *pawl.Context, none struct{}) (outageReport, error) {
 	if _, err := repairCourier.Call(c, none); err != nil {
 		return outageReport{}, err
 	}
 	return retryPurchases.Call(c, none)
-}, pawl.Description(descriptionPrefix+"ends the courier's outage and retries the stalled purchases"))
+}, pawl.Description("Ends the courier's outage and retries the stalled purchases"))
 
 var (
 	repairCourier  = pawl.NewMethodStep("example_repair_courier", (*Shop).switchCourierOn)

@@ -31,14 +31,14 @@ type confirmation struct {
 
 // purchases is the shop's example of a forward-only function. While the courier is down, a paid purchase stalls at
 // bookCourier. It is refunded only if a user cancels it, or resolves that call with an error.
-var purchases = pawl.NewDurable("purchase", func(c *pawl.Context, p purchaseRequest) (confirmation, error) {
+var purchases = pawl.NewDurable("example_purchase", func(c *pawl.Context, p purchaseRequest) (confirmation, error) {
 	receipt, err := takePayment.Call(c, p)
 	if err != nil {
 		return confirmation{}, err
 	}
 	tracking, err := bookCourier.Call(c, p)
 	return confirmation{Receipt: receipt, Tracking: tracking}, err
-}, pawl.Description(descriptionPrefix+"charges a card and books a courier"))
+}, pawl.Description("Charges a card and books a courier"))
 
 var (
 	takePayment = pawl.NewStep("example_take_payment", func(ctx context.Context, p purchaseRequest) (string, error) {
@@ -49,7 +49,7 @@ var (
 	})
 	// A call is stalled after six failures, which take about ten seconds with these delays. For a real provider, keep
 	// the default delays, which grow during a long outage.
-	bookCourier = pawl.NewMethodStep("book_courier", (*Shop).requestCourier, pawl.RetryDelay(time.Second, 2*time.Second))
+	bookCourier = pawl.NewMethodStep("example_book_courier", (*Shop).requestCourier, pawl.RetryDelay(time.Second, 2*time.Second))
 )
 
 // placePurchase starts the next purchase unless too many are open. It reads all of its state from the cluster.

@@ -1,6 +1,5 @@
 // Package shop is the example that "pawl dev" runs: customers place orders, a worker processes them, and some orders
-// need a person's attention. The shop is an ordinary client. The names that it registers start with example_, except
-// purchase, book_courier and end_courier_outage.
+// need a person's attention. The shop is an ordinary client. All names that it registers start with example_.
 package shop
 
 import (
@@ -12,7 +11,6 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
-	"strings"
 	"sync"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -31,16 +29,11 @@ type documents struct {
 // kept limits the finished executions of each definition to about an hour's worth.
 const kept = 2_500
 
-// descriptionPrefix distinguishes the shop's forward-only functions from a user's definitions with the same names.
-const descriptionPrefix = "Example shop: "
-
 // Shop is the example on one cluster.
 type Shop struct {
 	client *pawl.Client
 	http   *http.Client
 	rest   string // address of the REST API, which receives task logs
-	// hasPurchases is false if a user's definition has the name of one of the shop's forward-only functions.
-	hasPurchases bool
 }
 
 // Open registers the example. If the cluster already has the example, Open preserves it, including any user changes.
@@ -63,10 +56,6 @@ func Open(ctx context.Context, restAddress string, opts ...pawl.Option) (*Shop, 
 	return s, nil
 }
 
-// HasPurchases reports whether the shop runs the function purchase. It does not if Open has found a user's definition
-// with the name purchase or end_courier_outage.
-func (s *Shop) HasPurchases() bool { return s.hasPurchases }
-
 // Run places and processes orders until ctx ends. Call it only once.
 func (s *Shop) Run(ctx context.Context) error {
 	defer s.client.Close()
@@ -75,9 +64,7 @@ func (s *Shop) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	ordering.Go(func() { keepOrdering(ctx, s.placeOrder) })
-	if s.hasPurchases {
-		ordering.Go(func() { keepOrdering(ctx, s.placePurchase) })
-	}
+	ordering.Go(func() { keepOrdering(ctx, s.placePurchase) })
 	return s.worker().Run(ctx)
 }
 
@@ -101,32 +88,18 @@ func (s *Shop) install(ctx context.Context) error {
 }
 
 // preparePurchases begins the courier's outage, and sets the retention of the forward-only functions that are not
-// registered yet. It changes nothing if a user's definition has one of their names.
+// registered yet.
 func (s *Shop) preparePurchases(ctx context.Context) error {
-	var missing []string
 	for _, name := range []string{purchases.Name, endOutage.Name} {
-		res, err := s.client.Definitions().Get(ctx, &apiv1.GetDefinitionRequest{Name: name})
-		switch {
-		case errors.Is(err, pawl.ErrNotFound):
-			missing = append(missing, name)
-		case err != nil:
-			return err
-		case !isShopFunction(res.Definition):
-			return nil
+		_, err := s.client.Definitions().Get(ctx, &apiv1.GetDefinitionRequest{Name: name})
+		if errors.Is(err, pawl.ErrNotFound) {
+			err = s.limitRetention(ctx, name)
 		}
-	}
-	for _, name := range missing {
-		if err := s.limitRetention(ctx, name); err != nil {
+		if err != nil {
 			return err
 		}
 	}
-	s.hasPurchases = true
 	return s.setSwitch(ctx, courierSwitch, "off")
-}
-
-func isShopFunction(d *apiv1.Definition) bool {
-	var source struct{ Description string }
-	return json.Unmarshal([]byte(d.Source), &source) == nil && strings.HasPrefix(source.Description, descriptionPrefix)
 }
 
 func (s *Shop) limitRetention(ctx context.Context, definition string) error {

@@ -59,9 +59,7 @@ func (s *Shop) worker() *pawl.Worker {
 		})
 	}
 	w.Add(returns, replyToCustomer, bookPickup, cancelPickup, refund)
-	if s.hasPurchases {
-		w.Add(purchases, takePayment, refundPayment, bookCourier, endOutage, repairCourier, retryPurchases)
-	}
+	w.Add(purchases, takePayment, refundPayment, bookCourier, endOutage, repairCourier, retryPurchases)
 	return w
 }
 

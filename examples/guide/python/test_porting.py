@@ -46,7 +46,7 @@ def reserve(item: str) -> bool:
 
 
 @pawl.durable
-def buy_item(item: str) -> bool:
+def purchase(item: str) -> bool:
     if not reserve(item):
         raise pawl.Terminal("sold out")
     pawl.set_state(payment_id=pawl.uuid())
@@ -55,7 +55,7 @@ def buy_item(item: str) -> bool:
 
 @app.post("/purchases/{key}")
 def buy(key: str, item: str) -> str:
-    run = buy_item.options(key=key, on_conflict="return_existing").start(item)
+    run = purchase.options(key=key, on_conflict="return_existing").start(item)
     try:
         return run.wait_for_state("payment_id", timeout=30)
     except pawl.ExecutionFailed as error:
@@ -63,9 +63,9 @@ def buy(key: str, item: str) -> str:
 
 
 def test_handler_returns_the_state_value_or_an_http_error() -> None:
-    with Sandbox(buy_item, reserve):
+    with Sandbox(purchase, reserve):
         first, repeated = buy("1", "tea"), buy("1", "tea")
-        run = buy_item.find("1")
+        run = purchase.find("1")
         assert first == repeated == run.state()["payment_id"]
         run.signal(paid, True)
         assert run.result()

@@ -36,7 +36,6 @@ type devFlags struct {
 	keys      string                 // the key directory, with --secure
 	namespace string                 // from --namespace or PAWL_NAMESPACE
 	command   *supervisor.Supervisor // nil without a command
-	purchases bool                   // the example shop runs the function purchase
 }
 
 // NewDev returns the command "pawl dev".
@@ -53,12 +52,12 @@ With a command, such as a worker, pawl dev runs it with PAWL_ADDR set. It
 restarts the command after a crash, and when a Python, TypeScript, JavaScript or
 Go file changes. The cluster and its executions keep running.
 
-In a terminal, an example shop runs with its own worker. Its forward-only
-function purchase stalls at book_courier until you start end_courier_outage.
-Its other names begin with example_. Some JSON orders fail until you retry them,
-large ones wait for approval, and the classic function example_return waits for
-the signal "received". With a command, or if the output is redirected or JSON,
-the shop runs only with --example.
+In a terminal, an example shop runs with its own worker. All of its names begin
+with example_. The forward-only function example_purchase stalls until you start
+example_end_outage. Some JSON orders fail until you retry them, large ones wait
+for approval, and the classic function example_return waits for the signal
+"received". With a command, or if the output is redirected or JSON, the shop runs
+only with --example.
 
 To try a circuit breaker, switch the shop's parcel carrier off in the console or
 with "pawl env put example_carrier off". Orders wait until you switch it on.
@@ -165,10 +164,7 @@ func dev(cmd *cobra.Command, g *cli.Globals, f devFlags) error {
 	if nodes.Ready(ctx) {
 		ready.Store(true)
 		took := time.Since(began)
-		err = useDev(ctx, f, nodes.Addresses(), func(admin cli.Credentials, purchases bool) {
-			f.purchases = purchases
-			tellDev(cmd, g, f, nodes.Addresses(), admin, took)
-		})
+		err = useDev(ctx, f, nodes.Addresses(), func(admin cli.Credentials) { tellDev(cmd, g, f, nodes.Addresses(), admin, took) })
 	}
 	if ctx.Err() != nil {
 		err = nil // it was cut short, which is no fault of the example
@@ -179,7 +175,7 @@ func dev(cmd *cobra.Command, g *cli.Globals, f devFlags) error {
 }
 
 // useDev runs the example and the command, if requested, until ctx ends. It calls announce before it starts them.
-func useDev(ctx context.Context, f devFlags, addrs []string, announce func(admin cli.Credentials, purchases bool)) error {
+func useDev(ctx context.Context, f devFlags, addrs []string, announce func(cli.Credentials)) error {
 	admin, err := devCredentials(ctx, f, strings.Join(addrs, ","))
 	if err != nil {
 		return err
@@ -192,15 +188,15 @@ func useDev(ctx context.Context, f devFlags, addrs []string, announce func(admin
 	defer command.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	start := func(purchases bool) {
-		announce(admin, purchases)
+	start := func() {
+		announce(admin)
 		if f.command != nil {
 			f.command.Env = devEnvironment(addrs, admin)
 			command.Go(func() { f.command.Run(ctx) })
 		}
 	}
 	if !f.example {
-		start(false)
+		start()
 		<-ctx.Done()
 		return nil
 	}
@@ -212,7 +208,7 @@ func useDev(ctx context.Context, f devFlags, addrs []string, announce func(admin
 	if err != nil {
 		return fmt.Errorf("%w; pass --example=false to start without the example", err)
 	}
-	start(s.HasPurchases())
+	start()
 	return s.Run(ctx)
 }
 
@@ -325,20 +321,14 @@ func devKey(f devFlags) (string, error) {
 	return key, os.WriteFile(name, []byte(key+"\n"), 0o600)
 }
 
-// The commands that pawl dev suggests at its start.
+// What to type next, with the example and without.
 const (
-	nextWithPurchases = `An example shop is running (--example=false disables it). Its courier is down,
+	nextInShop = `An example shop is running (--example=false disables it). Its courier is down,
 so paid purchases stall within 15 seconds. Find out why and end the outage, in
 the console or in another terminal:
   pawl execution list --stalled
   pawl execution why ID
-  pawl execution start end_courier_outage
-  pawl top
-`
-	nextInShop = `An example shop is running (--example=false disables it). Some orders fail.
-Find out why and retry one, in the console or in another terminal:
-  pawl execution list --status FAILED
-  pawl execution retry ID
+  pawl execution start example_end_outage
   pawl top
 `
 	secureDevAdvice = `Export the three variables for each client. To use the console, accept the
@@ -379,9 +369,7 @@ func tellDev(cmd *cobra.Command, g *cli.Globals, f devFlags, addrs []string, adm
 	if f.data != "" {
 		where, end = f.data, "Ctrl-C stops the cluster."
 	}
-	if f.purchases {
-		next = nextWithPurchases
-	} else if f.example {
+	if f.example {
 		next = nextInShop
 	} else if f.command != nil {
 		next = "The command restarts when its source files change.\n"

@@ -23,6 +23,8 @@ import (
 const (
 	// MaxIDs is the number of executions that one request accepts.
 	MaxIDs = 1000
+	// minPacedSize limits the number of requests if even a small batch is slow.
+	minPacedSize = 50
 	// maxReadAhead limits the executions that wait in memory, and therefore those that one question covers.
 	maxReadAhead = 100_000
 	// maxConcurrentRequests lets requests for single executions share the disk writes of the cluster.
@@ -50,6 +52,8 @@ type bulkRun struct {
 
 	bar     progressBar
 	pending []*apiv1.Execution // selected, but not sent yet
+	// pacedSize is the result of nextBatchSize for the last batch, or 0.
+	pacedSize int
 }
 
 // bulkReply is the outcome of a batch. If err is set, the executions in neither results nor unknown are unchanged.
@@ -134,16 +138,27 @@ func (b *bulkRun) confirmPending() error {
 }
 
 func (b *bulkRun) sendBatch(ctx context.Context) error {
-	size := min(len(b.pending), MaxIDs)
+	size := min(len(b.pending), cmp.Or(b.pacedSize, MaxIDs))
 	if b.batchSize != nil {
 		size = b.batchSize(b.pending)
 	}
+	began := time.Now()
 	reply := b.send(ctx, b.pending[:size])
+	if cli.FlagText(b.cmd, "request-id") == "" { // A repeated command must send the same batches.
+		b.pacedSize = nextBatchSize(size, time.Since(began), b.g.Timeout)
+	}
 	b.pending = b.pending[size:]
 	b.report.counts.Left += size - len(reply.results) - len(reply.unknown)
 	b.bar.clear()
 	b.report.add(reply)
 	return reply.err
+}
+
+// nextBatchSize returns the number of executions that a busy cluster can probably change in a tenth of the timeout,
+// given the duration of the last batch.
+func nextBatchSize(last int, took, timeout time.Duration) int {
+	fitting := int64(last) * int64(timeout/10) / int64(max(took, time.Millisecond))
+	return int(min(max(fitting, minPacedSize), MaxIDs))
 }
 
 // finish completes the output, and returns the error of the command. stopped is the result of run.

@@ -65,3 +65,16 @@ func TestLostOutcomeOfOneExecutionIsNotCountedAsARejection(t *testing.T) {
 		t.Errorf("got %+v, want %+v and a failure", r.counts, want)
 	}
 }
+
+func TestBatchesShrinkWhileTheClusterIsSlow(t *testing.T) {
+	const timeout = 30 * time.Second
+	for _, c := range []struct {
+		last int
+		took time.Duration
+		want int
+	}{{1000, time.Second, 1000}, {1000, 12 * time.Second, 250}, {250, time.Second, 750}, {100, 29 * time.Second, minPacedSize}, {3, 0, 1000}} {
+		if got := nextBatchSize(c.last, c.took, timeout); got != c.want {
+			t.Errorf("after %d executions in %v: got %d, want %d", c.last, c.took, got, c.want)
+		}
+	}
+}

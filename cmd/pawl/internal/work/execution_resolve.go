@@ -114,18 +114,9 @@ func readResolveFlags(cmd *cobra.Command, req *apiv1.ResolveCallRequest) (chosen
 	}
 	req.Action, req.DryRun = chosen.action, cli.IsDryRun(cmd)
 	if req.Action == apiv1.ResolveCallRequest_RESULT {
-		req.Result, err = readResult(cmd, req.Result)
+		req.Result, err = cli.ReadWrappedPayload(cmd, "result", req.Result)
 	}
 	return chosen, err
-}
-
-// readResult reads a JSON argument. Like the SDKs, it wraps a value that is not an object.
-func readResult(cmd *cobra.Command, arg string) (string, error) {
-	value, err := cli.ReadPayload(cmd, "result", arg)
-	if value = strings.TrimSpace(value); err != nil || strings.HasPrefix(value, "{") {
-		return value, err
-	}
-	return `{"result":` + value + "}", nil
 }
 
 // ResolvableCallOffers returns the calls that "pawl execution resolve" accepts for the execution on the command line.
