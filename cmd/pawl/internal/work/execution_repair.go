@@ -226,7 +226,8 @@ func acceptFinished(ctx context.Context, g *cli.Globals, c *pawl.Client, batch [
 
 // asBulkResult returns the plan and the warning of a response for one execution.
 func asBulkResult(id string, response any) *apiv1.BulkResult {
-	r := &apiv1.BulkResult{ExecutionId: id}
+	retried, _ := response.(*apiv1.RetryExecutionResponse)
+	r := &apiv1.BulkResult{ExecutionId: id, SkippedCalls: len(retried.GetSkipped()) > 0}
 	if p, ok := response.(interface{ GetPlan() *apiv1.RepairPlan }); ok {
 		r.Plan = p.GetPlan()
 	}
