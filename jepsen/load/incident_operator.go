@@ -86,7 +86,8 @@ func (x *incidentRun) command(args ...string) func(context.Context) error {
 
 // home sends the requests of the console's home page.
 func (x *incidentRun) home(ctx context.Context) error {
-	for _, query := range []string{"", "stalled = true", "failedCompensations > 0 AND updateTime > -7d"} {
+	const failedCompensations = "status IN (COMPLETED, FAILED, TIMED_OUT, TERMINATED) AND failedCompensations > 0 AND updateTime > -7d"
+	for _, query := range []string{"", "parkedCalls > 0", "stalled = true AND parkedCalls = 0", failedCompensations} {
 		count := &apiv1.ListExecutionsRequest{Query: query, Limit: 1, Tally: true}
 		if query != "" {
 			count.Status = apiv1.Execution_PAUSED // The console asks for an empty page.
