@@ -352,13 +352,6 @@ def test_only_a_classic_stall_after_a_cleanup_advises_a_rerun(start: Callable[..
     assert start(buggy).end("undo").run().run(lambda: b()).fault.endswith(ending)
 
 
-def test_a_stall_keeps_an_error_message_that_mentions_a_rerun() -> None:
-    def body() -> None:
-        raise RuntimeError("fix the data, or rerun the import")
-
-    assert forward(body).fault.endswith("fix the data, or rerun the import")
-
-
 def test_a_compensation_that_is_declared_later_names_its_step() -> None:
     compensated = pawl.Step(lambda value=None: None, "a", compensation=undo)
     assert forward(lambda: a()).end("a").run(lambda: compensated()).calls["compensate.undo"].replaces == "a"

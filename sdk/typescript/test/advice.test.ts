@@ -6,7 +6,6 @@ import { remedyOf } from '../dist/esm/client/remedies.js'
 import { WaitReasonSchema } from '../dist/esm/gen/execution_pb.js'
 import * as pawl from '../dist/esm/index.js'
 import { testKit } from '../dist/esm/testing.js'
-import { recorder } from './support.js'
 
 const bill = pawl.step('bill', { retries: 0 }, (month: number): string => {
   throw new Error(`the bank is down in month ${month}`)
@@ -16,8 +15,7 @@ const subscription = pawl.durableFn('subscription', async ({ month, last }: { mo
   return month < last ? pawl.continueWith({ month: month + 1, last }) : receipt
 })
 
-const logger = recorder()
-const kit = await testKit(undefined, { logger })
+const kit = await testKit(undefined)
 after(() => kit.close())
 
 test('a stall and an error have their commands as data', async () => {
@@ -41,8 +39,9 @@ test('a stall and an error have their commands as data', async () => {
   assert.equal('canceled' in (await run.get()), false)
 })
 
-test('a call id does not select the call of the next round', async () => {
-  const warnings = () => logger.lines.filter((line) => line.includes('"bill" selects the call of the current round'))
+test('a call id does not select the call of the next round', async (t) => {
+  const { mock } = t.mock.method(console, 'warn', () => {})
+  const warnings = () => mock.calls.filter((call) => String(call.arguments).includes('"bill" selects the call of'))
   const run = await kit.start(subscription, { month: 1, last: 2 })
   const [first] = await kit.waitForStall(run)
   await run.resolve(first.callId, { result: 'receipt 1' })
@@ -70,7 +69,12 @@ test('the remedy of an older server has the reference name as its call id, and n
 })
 
 test('an empty value differs from a switch and from a placeholder', () => {
-  const flags = [{ placeholder: 'ID' }, { name: 'error', value: '' }, { name: 'force' }, { name: 'to', placeholder: 'N' }]
+  const flags = [
+    { placeholder: 'ID' },
+    { name: 'error', value: '' },
+    { name: 'force' },
+    { name: 'to', placeholder: 'N' },
+  ]
   const remedy = remedyOf(create(WaitReasonSchema, { remedy: {}, advice: [{ arguments: flags }] }))
   assert.deepEqual(remedy?.advice?.[0]?.arguments, { error: '', force: true, to: null })
 })
