@@ -7,7 +7,6 @@ import { session } from './api/session'
 import { ExecutionPage } from './execution/page'
 import { ClusterPage } from './pages/cluster'
 import { HomePage } from './pages/home'
-import { QueuesPage } from './pages/queues'
 import { PageScript, PolicyScript } from './scripts'
 import { ExecutionsPage } from './search/executions'
 import type { IconName } from './ui/icon'
@@ -66,7 +65,7 @@ export function pageAt(path: string[]): ComponentChildren {
     case 'deployments':
       return <PageScript>{(s) => <s.DeploymentsPage application={name} />}</PageScript>
     case 'queues':
-      return <QueuesPage name={name} />
+      return <PageScript>{(s) => <s.QueuesPage name={name} />}</PageScript>
     case 'schedules':
       return <PageScript>{(s) => (name ? <s.SchedulePage name={name} /> : <s.SchedulesPage />)}</PageScript>
     case 'events':

@@ -17,7 +17,7 @@ import { Time } from '../ui/text'
 import { Health } from './cluster'
 import { type Cluster, DevPanel, useCluster } from './dev'
 import { FailedCompensationsNotice, StalledTile } from './problems'
-import { Oldest, QueueState, queueTasks, useQueues } from './queues'
+import { Oldest, QueueState, queueTasks, useQueues } from './queue-state'
 
 /** Shows the panels that the user's roles allow. */
 export function HomePage() {

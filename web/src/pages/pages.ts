@@ -1,5 +1,5 @@
-// The script with the pages of definitions, tasks, entities, functions, deployments, schedules, events, human tasks,
-// integrations and secrets, and with the graph, the conversation and the stream of an execution. It also has the
+// The script with the pages of definitions, tasks, entities, functions, deployments, queues, schedules, events, human
+// tasks, integrations and secrets, and with the graph, the conversation and the stream of an execution. It also has the
 // bulk dialog and the banners of forward-only executions and uncertain calls.
 export { Conversation } from '../agent/conversation'
 export { EditorPage } from '../definition/editor'
@@ -16,5 +16,6 @@ export { TasksPage } from '../search/tasks'
 export { EventsPage, HandlerPage } from './events'
 export { InboxPage } from './inbox'
 export { IntegrationsPage } from './integrations'
+export { QueuesPage } from './queues'
 export { SchedulePage, SchedulesPage } from './schedules'
 export { SecretsPage } from './secrets'

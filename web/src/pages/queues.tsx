@@ -1,66 +1,17 @@
 import { href, useParams } from '../address'
 import { call } from '../api/call'
 import { useLive } from '../api/live'
-import type { Queue, TaskStatus, Worker } from '../api/types'
-import { count, duration, millis } from '../format'
+import type { Queue } from '../api/types'
+import { count } from '../format'
 import { isFunctionType } from '../graph/kinds'
-import { query, taskHref, tasksWhere } from '../search/links'
+import { query, taskHref } from '../search/links'
 import { type Action, ActionButton } from '../ui/action'
 import { Card, Empty, Loaded, Page, Tabs } from '../ui/page'
-import { Badge, Notice } from '../ui/status'
+import { Notice } from '../ui/status'
 import { Table } from '../ui/table'
 import { namespace, prefix } from '../namespace/selection'
 import { command, Time } from '../ui/text'
-
-type Served = Queue & { servers: Worker[] }
-
-/** All queues, each with the workers that ask for it. */
-export function useQueues() {
-  return useLive(async () => {
-    const [{ queues = [], position }, { workers = [], unreached }] = await Promise.all([
-      call('Queue.List'),
-      call('Worker.List'),
-    ])
-    const served = queues
-      .filter(({ name }) => !name?.startsWith('$'))
-      .map((queue): Served => ({ ...queue, servers: workers.filter((worker) => worker.queues?.includes(queue.name!)) }))
-    return { queues: served, workers, unreached, position }
-  }, null)
-}
-
-const conditions = ({ name = '', type = '' }: Queue, status: TaskStatus) => ({
-  taskType: type,
-  domain: name === type ? undefined : name.slice(0, -type.length - 1),
-  status,
-})
-
-export const queueTasks = (queue: Queue, status: TaskStatus): string => tasksWhere(conditions(queue, status))
-
-export function QueueState({ queue: { paused, ready, leased, permits, servers } }: { queue: Served }) {
-  if (paused)
-    return (
-      <Badge tone="warn" icon="paused">
-        Paused
-      </Badge>
-    )
-  if (ready && !permits) return <Badge tone="warn">Limit reached</Badge>
-  if (ready && !leased && !servers.length) return <Badge tone="bad">No worker</Badge>
-  return ready || leased ? (
-    <Badge tone="active">Active</Badge>
-  ) : (
-    <Badge tone="quiet" icon="done">
-      Idle
-    </Badge>
-  )
-}
-
-export function Oldest({ queue }: { queue: Queue }) {
-  return queue.oldest ? (
-    <a href={href(['queues', queue.name])}>{duration(Date.now() - millis(queue.oldest))}</a>
-  ) : (
-    <>–</>
-  )
-}
+import { conditions, Oldest, QueueState, queueTasks, useQueues } from './queue-state'
 
 /** Shows all queues and workers, or one queue. The name of a task type also selects its queues in builds and domains. */
 export function QueuesPage({ name }: { name?: string }) {
