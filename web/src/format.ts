@@ -65,6 +65,14 @@ export function cause(reason = ''): string {
 /** The IANA name of the browser's time zone, in which the console shows and reads times. */
 export const ownZone = (): string => Intl.DateTimeFormat().resolvedOptions().timeZone
 
-/** A word for the shell. */
-export const shellWord = (word: string): string =>
-  /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`
+/** Matches the characters that control a terminal or the direction of text. Tabs and newlines are safe in quotes. */
+const unprintable = /(?![\t\n])[\p{Cc}\p{Bidi_Control}\u2028\u2029]/u
+
+/** Returns one word of a shell. Like the server, it uses the escapes of $'…' for text that a reader could not copy. */
+export function shellWord(word: string): string {
+  // zsh expands a word that starts with an equals sign.
+  if (/^(?!=)[\w@%+=:,./-]+$/.test(word)) return word
+  if (!unprintable.test(word)) return `'${word.replaceAll("'", `'\\''`)}'`
+  const escape = (char: string) => encodeURIComponent(char).replace("'", '%27').replaceAll('%', '\\x')
+  return `$'${[...word].map((char) => (unprintable.test(char) || /['\\`]/.test(char) ? escape(char) : char)).join('')}'`
+}

@@ -152,6 +152,8 @@ test('one button retries all executions at a broken step, and lists the skipped 
   await openWith(page, pawl.token!, `/executions/${ids[0]}`)
   const stall = notice(page, 'Stalled at ship')
   await expect(stall).toContainText(/NameError: name 'adress' is not defined.*forward.py.*4 executions/s)
+  await expect(stall).toContainText('Fix the cause, and run Retry.')
+  await expect(stall).not.toContainText(/The function is stalled|Last error/)
   await expect(page.locator('main')).not.toContainText(/pawl (task|execution)|Resume call/)
   expect(await accessibilityProblems(page)).toEqual([])
   await link(stall, '4 executions').click()

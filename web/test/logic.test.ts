@@ -1,11 +1,12 @@
 // What needs no browser.
+import { execFileSync } from 'node:child_process'
 import { expect, test } from '@playwright/test'
 import { entriesOf, usageOf } from '../src/agent/records'
 import { matches } from '../src/api/pattern'
 import type { Task } from '../src/api/types'
 import { toJson, toYaml } from '../src/definition/yaml'
 import { idleSpans, scaleOf } from '../src/execution/scale'
-import { cause, duration, shortId } from '../src/format'
+import { cause, duration, shellWord, shortId } from '../src/format'
 import { layout, overlaps } from '../src/graph/layout'
 import { flatten, stepsOf } from '../src/graph/steps'
 import { members, parse, pretty, stringify } from '../src/json'
@@ -23,6 +24,30 @@ test('a star in a pattern matches anything except a colon', () => {
   expect(matching('e*l*u')).toEqual(['email_eu'])
   expect(matching('e.ail')).toEqual(['e.ail'])
   expect(matching('email*l')).toEqual([])
+})
+
+test('a shell reads a quoted word as the original text', () => {
+  const words = [
+    '',
+    'a b',
+    "it's",
+    '$(echo x)',
+    '`echo x`',
+    '"',
+    '\\',
+    '~',
+    '=ls',
+    '*',
+    '#',
+    'é',
+    'a\n\tb',
+    "\x1b[0m'\\n`",
+    '\u202ea\r',
+  ]
+  const line = words.map(shellWord).join(' ')
+  expect(execFileSync('bash', ['-c', `printf '%s\\0' ${line}`], { encoding: 'utf8' })).toBe(words.join('\0') + '\0')
+  expect(line.replace(/[\n\t]/g, '')).toMatch(/^[ -~é]+$/)
+  expect(shellWord('=ls')).toBe("'=ls'")
 })
 
 test('a return address leads only to a page of the console', () => {

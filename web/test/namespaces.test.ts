@@ -64,6 +64,18 @@ test('requests, streams, downloads, links and commands keep the namespace', asyn
   expect(paths.filter((path) => !/^\/(ns\/billing\/|assets\/|icon)/.test(path))).toEqual([])
 })
 
+test('the command of a wait reason has its namespace once', async ({ page, pawl }) => {
+  const mail = await create(pawl, 'mail')
+  await mail.apply({ name: 'send' }, flow('letter', [step('send')]), {
+    policy: 'post',
+    taskTypes: ['send'],
+    concurrency: 1,
+  })
+  await mail.call('Policy.Open', { name: 'post' })
+  await openWith(page, pawl.token!, `/ns/mail/executions/${await mail.start('letter')}`)
+  await expect(page.locator('.notice code')).toHaveText('pawl --namespace mail policy close post')
+})
+
 test('a user with roles in one namespace lands there, and a login returns to it', async ({ page, pawl }) => {
   const payroll = await create(pawl, 'payroll')
   await openWith(page, await account(payroll, 'lead', ['admin']), '/queues')

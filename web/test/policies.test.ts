@@ -180,3 +180,16 @@ test('a canceled execution shows its compensations', async ({ page, pawl }) => {
   await link(page.getByRole('group', { name: 'Compensations' }), 'car_compensation').click()
   await expect(card(page, 'car_compensation')).toContainText('Worker task (compensation)')
 })
+
+test('the reason for a hold has a command that releases a key with awkward characters', async ({ page, pawl }) => {
+  await tenants(pawl, 'fax', { concurrency: 1 })
+  const tenant = `O'Neil & $(echo "Sons")`
+  await pawl.call('Policy.Open', { name: 'fax', key: tenant })
+  await page.goto(`/executions/${await pawl.start('fax', { tenant })}`)
+  const reason = page.locator('.notice').filter({ hasText: 'Why it is waiting' })
+  await button(reason, 'Copy command').click()
+  const line = await page.evaluate(() => navigator.clipboard.readText())
+  await expect(reason.locator('code')).toHaveText(line)
+  pawl.shell(`PAWL_ADDR=${new URL(pawl.urls[0]).host} ${line}`)
+  await expect(reason).toContainText('No worker is polling')
+})

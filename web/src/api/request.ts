@@ -1,5 +1,6 @@
 // Sends one HTTP request to the node that served the page. The browser adds the session cookie.
 import { prefix } from '../namespace/selection'
+import type { Advice, ErrorDetail } from './types'
 
 /** Longer than the server works on any call, so that its own error comes first. */
 const timeout = 35_000
@@ -8,6 +9,8 @@ export class CallError extends Error {
   constructor(
     message: string,
     readonly status = 0,
+    /** The commands that the message recommends. */
+    readonly advice?: Advice[],
   ) {
     super(message)
   }
@@ -17,6 +20,9 @@ export class CallError extends Error {
     return this.status >= 400 && this.status < 500 && this.status !== 401 && this.status !== 429
   }
 }
+
+/** Returns the error for an execution that a bulk request has rejected. */
+export const rejectionOf = ({ message = '', advice }: ErrorDetail): CallError => new CallError(message, 409, advice)
 
 /** Reports whether a call failed because the caller lacks a permission. */
 export const isDenied = (error?: Error): boolean => error instanceof CallError && error.status === 403
@@ -38,8 +44,12 @@ export async function request<T>(path: string, body?: object): Promise<T> {
   })
   const answer = response.status === 204 ? {} : await response.json().catch(() => undefined)
   if (response.ok && answer) return answer
+  // Connect sends each detail as Protobuf, and repeats it as JSON in the field "debug".
+  const details: { type: string; debug?: ErrorDetail }[] = answer?.details ?? []
+  const detail = details.find(({ type }) => type === 'pawl.api.v1.ErrorDetail')?.debug
   throw new CallError(
-    answer?.message ?? `The node returned HTTP ${response.status} without a JSON body.`,
+    detail?.message ?? answer?.message ?? `The node returned HTTP ${response.status} without a JSON body.`,
     response.status,
+    detail?.advice,
   )
 }

@@ -3,6 +3,7 @@ import { call } from '../api/call'
 import type { Build } from '../api/types'
 import { millis } from '../format'
 import { type Action, ActionButton } from '../ui/action'
+import { withCode } from '../ui/advice'
 import { openDialog } from '../ui/dialog'
 import type { Field, Values } from '../ui/form'
 import { deleteAction } from '../ui/registry'
@@ -53,7 +54,7 @@ function promotion({ name }: Build, fixedPercent?: string): Omit<Action, 'label'
     async preview(values) {
       const { warnings } = await call('Build.Promote', { ...request(values), dryRun: true })
       previewed = warnings ?? []
-      return warnings?.map((warning) => <Warning text={warning} />)
+      return warnings?.map((warning) => <Notice tone="warn">{withCode(warning)}</Notice>)
     },
     async run(values, requestId) {
       const { warnings = [] } = await call('Build.Promote', { ...request(values), requestId })
@@ -63,11 +64,6 @@ function promotion({ name }: Build, fixedPercent?: string): Omit<Action, 'label'
     },
   }
 }
-
-/** Shows a warning from the server, whose commands are between backticks. */
-const Warning = ({ text }: { text: string }) => (
-  <Notice tone="warn">{text.split('`').map((part, i) => (i % 2 ? <code>{part}</code> : part))}</Notice>
-)
 
 const checkFields: Record<string, Field> = {
   skipWorkerCheck: {

@@ -6,8 +6,8 @@ import type { Task } from '../api/types'
 import { plural } from '../format'
 import { flatten, type Step } from '../graph/steps'
 import { asObject, asText, fieldsOf } from '../json'
+import { withCode } from '../ui/advice'
 import { Notice, StatusIcon } from '../ui/status'
-import { withCode } from './plan'
 import { attemptsOf, type Inspected } from './rows'
 
 export const hasCompensations = (steps: Step[]): boolean =>

@@ -1,6 +1,7 @@
 // Shows the plan of a retry, rerun, restart or upgrade.
 import type { BulkResult, PlannedCallOutcome, RepairGroup, RepairGroupAction, RepairPlan } from '../api/types'
 import { count } from '../format'
+import { withCode } from '../ui/advice'
 import { Icon, type IconName } from '../ui/icon'
 import type { Tone } from '../ui/status'
 
@@ -41,9 +42,6 @@ const outcomes: Partial<Record<PlannedCallOutcome, string>> = {
 /** Returns the part of a repair's warning that its plan does not cover. */
 export const otherWarning = ({ warning = '', plan }: BulkResult): string =>
   warning.replace(plan?.summary ?? '', '').replace(/^[.; ]+|[; ]+$/g, '')
-
-/** Formats the commands in a message of the server. */
-export const withCode = (text: string) => text.split('`').map((part, i) => (i % 2 ? <code>{part}</code> : part))
 
 /** Adds up the equal groups of several plans. */
 function merge(plans: RepairPlan[]): RepairGroup[] {

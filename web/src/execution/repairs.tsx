@@ -2,6 +2,7 @@
 // request has its digest.
 import type { ComponentChildren } from 'preact'
 import { call, hasFeature, requireFeature } from '../api/call'
+import { rejectionOf } from '../api/request'
 import type { BulkResult, Execution, Task } from '../api/types'
 import { buildField } from '../deployment/field'
 import { plural } from '../format'
@@ -79,7 +80,7 @@ async function bulkDryRun(label: 'Retry' | 'Restart', { id = '', parentTaskId, f
   const { results } = await call('Execution.Bulk', { verb, executionIds: [id], dryRun: true })
   const { error, warning } = results?.[0] ?? {}
   if (!error) return { warning }
-  if (error.code !== 'conflict' || verb !== 'RETRY' || !parentTaskId) throw new Error(error.message)
+  if (error.code !== 'conflict' || verb !== 'RETRY' || !parentTaskId) throw rejectionOf(error)
   return { warning: error.message + (failureWorkflowId ? '. Its failure workflow has already been started.' : '') }
 }
 

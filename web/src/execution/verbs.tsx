@@ -2,6 +2,7 @@
 import { go } from '../address'
 import { waitingTask } from '../api/access'
 import { call, requireFeature } from '../api/call'
+import { rejectionOf } from '../api/request'
 import type { BulkExecutionsRequest, Execution, Task, TaskStatus, WaitReason } from '../api/types'
 import { shortId } from '../format'
 import { retryStalled } from '../forward/retry'
@@ -9,13 +10,13 @@ import { title } from '../graph/kinds'
 import { asObject, fieldsOf, wrapped } from '../json'
 import { executionOf } from '../search/links'
 import { type Action, payloadField, reasonField } from '../ui/action'
+import { withCode } from '../ui/advice'
 import type { Field } from '../ui/form'
 import { Notice } from '../ui/status'
 import { command } from '../ui/text'
 import { compensate } from './compensate'
 import { confirmRepeat } from './failure-workflow'
 import { parkedActions } from './parked'
-import { withCode } from './plan'
 import { rerun, rerunWithResult, retryCall, retryOrRestart, upgrade } from './repairs'
 import { hasEffect, hasFailed, type Inspected, isOpen } from './rows'
 
@@ -42,7 +43,7 @@ const outputField: Field = { label: 'Output', kind: 'code', initial: '{}' }
 /** Throws the error that the operation would return, and asks for confirmation if it would return a warning. */
 async function dryRun(id: string, request: BulkExecutionsRequest, showWarning = confirmRepeat) {
   const { results } = await call('Execution.Bulk', { ...request, executionIds: [id], dryRun: true })
-  if (results?.[0].error) throw new Error(results[0].error.message)
+  if (results?.[0].error) throw rejectionOf(results[0].error)
   return showWarning(results?.[0].warning)
 }
 

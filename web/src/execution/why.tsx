@@ -3,6 +3,7 @@ import type { Execution, WaitReason } from '../api/types'
 import { cause } from '../format'
 import { PageScript } from '../scripts'
 import { taskHref } from '../search/links'
+import { AdvisedText } from '../ui/advice'
 import { Notice } from '../ui/status'
 import { Time } from '../ui/text'
 import { ErrorTrace } from './error'
@@ -63,7 +64,7 @@ function WaitReasons({ reasons = [], execution = {} }: WhyProps) {
         {reasons
           .toSorted((a, b) => troubled(b) - troubled(a))
           .slice(0, most)
-          .map(({ taskId, ref, text, until, queue, kind, policy, key, location }) => (
+          .map(({ taskId, ref, text, advice, until, queue, kind, policy, key, location }) => (
             <li>
               {ref && (
                 <>
@@ -79,11 +80,7 @@ function WaitReasons({ reasons = [], execution = {} }: WhyProps) {
                   :{' '}
                 </>
               )}
-              {text
-                ?.replace(/(?<=Cause: ).+/s, cause)
-                .split('\n')[0]
-                .split('`')
-                .map((part, i) => (i % 2 ? <code>{part}</code> : part))}
+              <AdvisedText text={text?.replace(/(?<=Cause: ).+/s, cause).split('\n')[0]} advice={advice} />
               {until && !['stalled', 'backoff', 'leased', 'start_delay'].includes(kind ?? '') && !policy && (
                 <>
                   {' '}

@@ -8,11 +8,12 @@ import { Bulk } from '../search/bulk'
 import { useCount } from '../search/counts'
 import { query, taskHref } from '../search/links'
 import { ActionButton, Button } from '../ui/action'
+import { AdvisedText } from '../ui/advice'
 import { openDialog } from '../ui/dialog'
 import { Facts } from '../ui/page'
 import { Notice } from '../ui/status'
 import { Copy, Time } from '../ui/text'
-import { Advice } from './advice'
+import { buttonFor } from './buttons'
 import { resolveCall } from './resolve'
 import { retryStalled } from './retry'
 
@@ -46,23 +47,26 @@ export function Remedies({ reasons, executionId, compact }: RemediesProps) {
   )
 }
 
-function RemedyButtons({ of }: { of: Remedy }) {
+function RemedyButtons({ of, callName }: { of: Remedy; callName?: string }) {
   return (
     <>
       {of.retry && <ActionButton action={retryStalled(of)} />}
-      {of.actions && <ActionButton action={resolveCall(of)} />}
+      {of.actions && <ActionButton action={resolveCall(of, callName)} />}
     </>
   )
 }
 
 /** Shows the first of the calls that are stalled at the same step. */
 function Stall({ reasons, executionId, compact }: RemediesProps) {
-  const { taskId, ref, text = '', until, names: parked, count: failures } = reasons[0]
-  const [explanation, lastError] = text.split(/ Last error: (.*)/s)
+  const { taskId, ref, text, details = text, lastError, until, names: parked, count: failures } = reasons[0]
   const remedy = { ...reasons[0].remedy }
   // The repeat of an earlier round's call has not run, so the external system knows only the earlier call's key.
   if (lastError === undefined) delete remedy.idempotencyKey
-  const advice = <Advice text={explanation.replace(`key ${remedy.idempotencyKey}`, 'key')} />
+  const advice = (
+    <p>
+      <AdvisedText text={details} advice={reasons[0].advice} buttonFor={(one) => buttonFor(one, remedy, executionId)} />
+    </p>
+  )
   const sameStall = query({ workflowType: remedy.definition, stalledAt: remedy.name })
   const { total = 0, atLeast, list } = useCount(sameStall, countIntervalMs)
   const reason = asText(fieldsOf(remedy.error).message) || lastError
@@ -113,7 +117,7 @@ function Stall({ reasons, executionId, compact }: RemediesProps) {
               Retry all {!atLeast && count(total)}
             </Button>
           )}
-          <RemedyButtons of={remedy} />
+          <RemedyButtons of={remedy} callName={ref} />
         </div>
       </div>
     </Notice>
@@ -133,7 +137,7 @@ function UnknownOutcomes({ reasons, executionId }: RemediesProps) {
           Idempotency key: <IdempotencyKey of={remedy.idempotencyKey} />
         </small>
       )}
-      <RemedyButtons of={remedy} />
+      <RemedyButtons of={remedy} callName={names?.[0] ?? remedy.name} />
     </li>
   ))
   return (

@@ -6,26 +6,40 @@ import { type Action, reasonField } from '../ui/action'
 import type { InputProps } from '../ui/form'
 import { command } from '../ui/text'
 
-/** The text of each action of Resolve. */
-export const decisions: Record<string, [label: string, effect: string]> = {
-  RESULT: ['Supply a result', 'The call returns your result, and does not run again.'],
-  ERROR: [
-    'Fail the call',
-    'The function receives an error. Unless it catches the error, it fails and compensates. If the call is a compensation, it is abandoned.',
-  ],
-  AGAIN: [
-    'Run it again',
-    'A step keeps its idempotency key. If the external system ignores that key, the effect can repeat.',
-  ],
-  HAPPENED: ['It happened', 'Records that the call took effect. Nothing is undone.'],
-  NOT_HAPPENED: ['It did not happen', 'Records that the call had no effect, so the same work may run again.'],
-  NEW_WORK: ['Run it as new work', 'The call runs with its own idempotency key, in addition to the earlier call.'],
+/** The text and the CLI flag of each action of Resolve. */
+export const decisions: Record<string, { label: string; effect: string; flag: string }> = {
+  RESULT: { label: 'Supply a result', effect: 'The call returns your result, and does not run again.', flag: 'result' },
+  ERROR: {
+    label: 'Fail the call',
+    effect:
+      'The function receives an error. Unless it catches the error, it fails and compensates. If the call is a compensation, it is abandoned.',
+    flag: 'error',
+  },
+  AGAIN: {
+    label: 'Run it again',
+    effect: 'A step keeps its idempotency key. If the external system ignores that key, the effect can repeat.',
+    flag: 'again',
+  },
+  HAPPENED: { label: 'It happened', effect: 'Records that the call took effect. Nothing is undone.', flag: 'happened' },
+  NOT_HAPPENED: {
+    label: 'It did not happen',
+    effect: 'Records that the call had no effect, so the same work may run again.',
+    flag: 'not-happened',
+  },
+  NEW_WORK: {
+    label: 'Run it as new work',
+    effect: 'The call runs with its own idempotency key, in addition to the earlier call.',
+    flag: 'new-work',
+  },
 }
 
-export function resolveCall({ executionId, call: ref, name, actions = [], idempotencyKey }: Remedy): Action {
+/** The dialog shows the reference name ref, but the request uses the call's ID, because a later round can reuse ref. */
+export function resolveCall(remedy: Remedy, ref?: string): Action {
+  // A node of an older version sends no ID.
+  const { executionId, callId = remedy.call, actions = [], idempotencyKey } = remedy
   return {
     label: 'Resolve',
-    subject: name,
+    subject: ref,
     operation: 'Execution.Resolve',
     says: `First check in the external system whether the call took effect.${idempotencyKey ? ` Its idempotency key is ${idempotencyKey}.` : ''}`,
     fields: {
@@ -47,19 +61,16 @@ export function resolveCall({ executionId, call: ref, name, actions = [], idempo
     },
     command: ({ action, result, error, reason }) =>
       command('execution resolve', [executionId], {
-        call: ref,
-        result: action === 'RESULT' && (wrapped(result) || 'JSON'),
-        ...(action === 'ERROR' && (error ? { error } : { 'error=': true })),
-        again: action === 'AGAIN',
-        happened: action === 'HAPPENED',
-        'not-happened': action === 'NOT_HAPPENED',
-        'new-work': action === 'NEW_WORK',
+        call: callId,
+        ...(action && { [decisions[action].flag]: true }),
+        ...(action === 'RESULT' && { result: wrapped(result) || 'JSON' }),
+        ...(action === 'ERROR' && { error, 'error=': !error }),
         reason,
       }),
     run: ({ action, result, error, reason }, requestId) =>
       call('Execution.Resolve', {
         executionId,
-        call: ref,
+        call: callId,
         action: action as ResolveCallRequestAction,
         result: result && wrapped(checked('Result', result)),
         error,
@@ -74,9 +85,9 @@ function Decision({ field: { label, options = [] }, value, onChange }: InputProp
     <div class="decisions" role="radiogroup" aria-label={label}>
       {options.map((action) => (
         <label class="field checkbox">
-          <span>{decisions[action][0]}</span>
+          <span>{decisions[action].label}</span>
           <input type="radio" name="decision" required checked={value === action} onChange={() => onChange(action)} />
-          <small>{decisions[action][1]}</small>
+          <small>{decisions[action].effect}</small>
         </label>
       ))}
     </div>

@@ -6,6 +6,7 @@ import { count } from '../format'
 import { isFunctionType } from '../graph/kinds'
 import { query, taskHref } from '../search/links'
 import { type Action, ActionButton } from '../ui/action'
+import { AdvisedText } from '../ui/advice'
 import { Card, Empty, Loaded, Page, Tabs } from '../ui/page'
 import { Notice } from '../ui/status'
 import { Table } from '../ui/table'
@@ -154,11 +155,12 @@ function HeldUp({ queue }: { queue: Queue }) {
               [
                 'Reason',
                 (t) =>
-                  t.why
-                    ?.map(({ text }) => text)
-                    .join('; ')
-                    .split('`')
-                    .map((part, i) => (i % 2 ? <code>{part}</code> : part)),
+                  t.why?.map(({ text, advice }, i) => (
+                    <>
+                      {i > 0 && '; '}
+                      <AdvisedText text={text} advice={advice} />
+                    </>
+                  )),
                 'prose',
               ],
             ]}

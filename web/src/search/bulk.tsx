@@ -3,11 +3,12 @@ import { useLayoutEffect, useMemo, useReducer, useState } from 'preact/hooks'
 import { once, refresh, useLive } from '../api/live'
 import type { BulkResult } from '../api/types'
 import { buildField } from '../deployment/field'
-import { otherWarning, Plan, withCode } from '../execution/plan'
+import { otherWarning, Plan } from '../execution/plan'
 import { cancelEffect, plainVerbs } from '../execution/verbs'
 import { count, plural } from '../format'
 import { retryEffect } from '../forward/retry'
 import { Button, reasonField } from '../ui/action'
+import { AdvisedText, withCode } from '../ui/advice'
 import { Form, useFields } from '../ui/form'
 import { Failure, Notice } from '../ui/status'
 import { command, Copy, ExecutionLink } from '../ui/text'
@@ -114,7 +115,7 @@ function Part(props: BulkProps & { from: Bookmark; onNext: (from: Bookmark) => v
               Skipped {plural(risky.length, 'execution')} without confirmation: <Links to={risky} />
             </Notice>
           )}
-          <Notes verb={label} results={done.filter(hasNote)} />
+          <Notes results={done.filter(hasNote)} />
           <Refused
             results={[...(hasForward ? refused : []), ...run.results.filter((r) => isRejected(r) && !r.error?.plan)]}
           />
@@ -165,7 +166,7 @@ function Part(props: BulkProps & { from: Bookmark; onNext: (from: Bookmark) => v
               </label>
             </>
           )}
-          <Notes verb={label} results={accepted.filter(hasNote)} />
+          <Notes results={accepted.filter(hasNote)} />
           <Refused results={refused} />
           {!chosen.length && nextPart}
         </>
@@ -261,17 +262,25 @@ function Links({ to }: { to: BulkResult[] }) {
   )
 }
 
-/** Lists the executions for which the server returns a warning. For a retry, it means that calls are skipped. */
-function Notes({ verb, results }: { verb: BulkVerb; results: BulkResult[] }) {
-  if (!results.length) return null
-  const executions = plural(results.length, 'execution')
+/** Lists the executions for which the server returns a warning. */
+function Notes({ results }: { results: BulkResult[] }) {
+  const [skipped, others] = [results.filter((r) => r.skippedCalls), results.filter((r) => !r.skippedCalls)]
   return (
-    <Notice tone="warn">
-      {verb === 'Retry'
-        ? `Calls that need your decision are skipped in ${executions}. Open each execution to resolve them:`
-        : withCode(`There is a warning for ${executions}. The first one is: ${results[0].warning}`)}
-      <Links to={results} />
-    </Notice>
+    <>
+      {skipped.length > 0 && (
+        <Notice tone="warn">
+          Calls that need your decision are skipped in {plural(skipped.length, 'execution')}. Open each execution to
+          resolve them:
+          <Links to={skipped} />
+        </Notice>
+      )}
+      {others.length > 0 && (
+        <Notice tone="warn">
+          There is a warning for {plural(others.length, 'execution')}. The first one is: {withCode(others[0].warning!)}
+          <Links to={others} />
+        </Notice>
+      )}
+    </>
   )
 }
 
@@ -284,7 +293,7 @@ function Refused({ results }: { results: BulkResult[] }) {
       <ul>
         {results.slice(0, 3).map(({ executionId, error }) => (
           <li>
-            <ExecutionLink id={executionId} /> {withCode(error?.message ?? '')}
+            <ExecutionLink id={executionId} /> <AdvisedText text={error?.message} advice={error?.advice} />
           </li>
         ))}
       </ul>

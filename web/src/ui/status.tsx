@@ -1,7 +1,8 @@
 import type { ComponentChildren } from 'preact'
-import { isDenied } from '../api/request'
+import { CallError, isDenied } from '../api/request'
 import type { Problem } from '../api/types'
 import { words } from '../format'
+import { AdvisedText } from './advice'
 import { Icon, type IconName } from './icon'
 
 export type Tone = 'good' | 'bad' | 'warn' | 'active' | 'quiet'
@@ -82,7 +83,12 @@ export const Denied = ({ children }: { children: ComponentChildren }) => (
 
 export function Failure({ error }: { error?: Error }) {
   if (!error) return null
-  return isDenied(error) ? <Denied>{error.message}</Denied> : <Notice tone="bad">{error.message}</Notice>
+  if (isDenied(error)) return <Denied>{error.message}</Denied>
+  return (
+    <Notice tone="bad">
+      <AdvisedText text={error.message} advice={error instanceof CallError ? error.advice : undefined} />
+    </Notice>
+  )
 }
 
 /** What the server finds wrong with a document, or that it finds nothing. */
