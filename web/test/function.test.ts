@@ -33,7 +33,7 @@ test('a function shows its calls and its stream, receives a signal, and is cance
   await page.goto(`/executions/${await startReturn(pawl)}`)
   await expect(badges).toHaveText(['Running', 'Suspended'])
   await act(page, 'Cancel', { Reason: 'kept the teapot' })
-  await expect(badges).toHaveText(['Terminated'])
+  await expect(badges).toHaveText(['Canceled'])
   await expect(page.getByText('Set state', { exact: true })).toBeVisible()
   await expect(row(page, 'example_cancel_pickup').last()).toContainText('Compensation')
 

@@ -9,7 +9,7 @@ import { literal } from '../search/complete'
 import { ActionButton } from '../ui/action'
 import { Card, Empty, Facts, Loaded, Page } from '../ui/page'
 import { Json } from '../ui/payload'
-import { Status } from '../ui/status'
+import { ExecutionStatusBadge } from '../ui/status'
 import { Pager, Table } from '../ui/table'
 import { Time } from '../ui/text'
 import { callMethod, deleteState, setState } from './actions'
@@ -117,7 +117,7 @@ function PastCalls({ entity: { type = '', key = '' } }: { entity: Entity }) {
               id={(e) => e.id}
               empty={<Empty>No finished calls were found.</Empty>}
               columns={[
-                ['Status', (e) => <Status of={e.status} />],
+                ['Status', (e) => <ExecutionStatusBadge of={e} />],
                 ['Call', (e) => <CallLink of={{ executionId: e.id, method: e.definition?.slice(type.length + 1) }} />],
                 ['Reason', (e) => cause(e.reason).slice(0, 200), 'prose'],
                 ['Finished', (e) => <Time of={e.ended} />, 'number'],

@@ -4,7 +4,7 @@ import { href } from '../address'
 import { useCall } from '../api/live'
 import type { Execution } from '../api/types'
 import { shortId } from '../format'
-import { Notice, Status } from '../ui/status'
+import { ExecutionStatusBadge, Notice } from '../ui/status'
 
 /** Links an execution to its failure workflow, and a failure workflow to the execution that failed. */
 export function FailureWorkflowLinks({ execution }: { execution: Execution }) {
@@ -37,7 +37,7 @@ export function Related({ id }: { id: string }) {
       <a href={href(['executions', id])}>
         {execution?.definition} {shortId(id)}
       </a>{' '}
-      {execution && <Status of={execution.status} />}
+      {execution && <ExecutionStatusBadge of={execution} />}
     </>
   )
 }

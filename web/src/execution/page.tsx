@@ -10,7 +10,7 @@ import { buildHref, entityHref, executionsWhere, tasksWhere } from '../search/li
 import { ActionButton } from '../ui/action'
 import { Icon } from '../ui/icon'
 import { Card, Empty, Facts, Page, Tabs } from '../ui/page'
-import { Badge, Notice, Status } from '../ui/status'
+import { Badge, ExecutionStatusBadge, Notice } from '../ui/status'
 import { command, Copy, Time } from '../ui/text'
 import { Family, Selection, Trace, UnreadMessages } from './aside'
 import { CallPages, readCalls } from './call-pages'
@@ -100,7 +100,7 @@ export function ExecutionPage({ id }: { id: string }) {
       live={live}
       badge={
         <>
-          <Status of={run.execution?.status} />
+          <ExecutionStatusBadge of={run.execution} />
           <StateBadge run={run} />
         </>
       }

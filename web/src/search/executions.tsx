@@ -5,7 +5,7 @@ import { isDenied } from '../api/request'
 import type { Execution, ExecutionStatus } from '../api/types'
 import { cause, count, duration, millis, shortId, sum, words } from '../format'
 import { Card, Empty, Page, Tabs } from '../ui/page'
-import { Badge, Status, StatusIcon } from '../ui/status'
+import { Badge, ExecutionStatusBadge, StatusIcon } from '../ui/status'
 import { Pager, Table } from '../ui/table'
 import { Time } from '../ui/text'
 import { SearchBox, useSelectors } from './box'
@@ -127,7 +127,7 @@ export function ExecutionsPage() {
                   'Status',
                   (e) => (
                     <>
-                      <Status of={e.status} /> {e.stalled && <Badge tone="warn">Stalled</Badge>}
+                      <ExecutionStatusBadge of={e} /> {e.stalled && <Badge tone="warn">Stalled</Badge>}
                       {e.failedCompensations && <Badge tone="bad">Not undone</Badge>}
                     </>
                   ),

@@ -1,6 +1,6 @@
 import type { ComponentChildren } from 'preact'
 import { CallError, isDenied } from '../api/request'
-import type { Problem } from '../api/types'
+import type { Execution, Problem } from '../api/types'
 import { words } from '../format'
 import { AdvisedText } from './advice'
 import { Icon, type IconName } from './icon'
@@ -53,6 +53,17 @@ export function Status({ of }: { of?: string }) {
     <Badge tone={tone} icon={icon}>
       {statusWords(of)}
     </Badge>
+  )
+}
+
+/** Distinguishes a completed cancellation from a termination. Both have the status TERMINATED. */
+export function ExecutionStatusBadge({ of: { status, canceled } = {} }: { of?: Execution }) {
+  return canceled ? (
+    <Badge tone="quiet" icon="undo">
+      Canceled
+    </Badge>
+  ) : (
+    <Status of={status} />
   )
 }
 
