@@ -16,8 +16,9 @@ import { Table } from '../ui/table'
 import { Time } from '../ui/text'
 import { Health } from './cluster'
 import { type Cluster, DevPanel, useCluster } from './dev'
-import { FailedCompensationsNotice, StalledTile } from './problems'
+import { FailedCompensationsNotice } from './failed-compensations'
 import { Oldest, QueueState, queueTasks, useQueues } from './queue-state'
+import { StallCards, StalledTile, useStalls } from './stalls'
 
 /** Shows the panels that the user's roles allow. */
 export function HomePage() {
@@ -25,6 +26,7 @@ export function HomePage() {
   const live = useCall('Execution.List', { limit: 1, tally: true })
   const cluster = useCluster()
   const activity = useCall('Cluster.Activity', {}, 2000)
+  const stalls = useStalls()
   const statuses = live.data?.statuses ?? {}
   const [readsExecutions, readsCluster, readsQueues] = (
     ['Execution.List', 'Cluster.Status', 'Queue.List'] as const
@@ -49,6 +51,7 @@ export function HomePage() {
   ].filter(Boolean)
   return (
     <Page title="Home" live={readsExecutions ? live : readsCluster ? cluster : undefined}>
+      <StallCards of={stalls} />
       <div class="tiles">
         {readsCluster && <ClusterTile cluster={cluster} />}
         {readsExecutions &&
@@ -66,7 +69,7 @@ export function HomePage() {
               </strong>
             </a>
           ))}
-        {readsExecutions && <StalledTile />}
+        {readsExecutions && <StalledTile of={stalls} />}
       </div>
       {readsExecutions && <FailedCompensationsNotice />}
       {live.data && !sum(Object.values(statuses)) && (

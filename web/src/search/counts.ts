@@ -27,6 +27,7 @@ export function useCount(query: string, every: number) {
   return {
     total: data && sum(Object.values(data.statuses ?? {})),
     atLeast: data?.statusesPartial && '≥ ',
+    stalls: data?.stalls ?? [],
     list: href(['executions'], { query }),
   }
 }

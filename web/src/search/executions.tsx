@@ -17,6 +17,7 @@ import { filterQuery, Filters } from './filters'
 import { executionOf, narrow, stalledQuery, taskHref } from './links'
 import { sampleExecutions } from './samples'
 import { SavedQueries } from './saved'
+import { StallBadge, StalledStep, stallError } from './stalls'
 import { useSteady } from './steady'
 
 export const pageSize = 50
@@ -127,7 +128,7 @@ export function ExecutionsPage() {
                   'Status',
                   (e) => (
                     <>
-                      <ExecutionStatusBadge of={e} /> {e.stalled && <Badge tone="warn">Stalled</Badge>}
+                      <ExecutionStatusBadge of={e} /> <StallBadge of={e} />
                       {e.failedCompensations && <Badge tone="bad">Not undone</Badge>}
                     </>
                   ),
@@ -163,7 +164,7 @@ export function ExecutionsPage() {
                 ],
                 ['Started', (e) => <Time of={e.created} />, 'number'],
                 ['Duration', (e) => e.ended && duration(millis(e.ended) - millis(e.created)), 'number'],
-                ['Reason', (e) => (e.stallReason?.split('\n')[0] ?? cause(e.reason)).slice(0, 200), 'prose'],
+                ['Reason', (e) => (e.stalled ? <StallReason of={e} /> : cause(e.reason).slice(0, 200)), 'prose'],
               ]}
             />
           </div>
@@ -173,6 +174,15 @@ export function ExecutionsPage() {
     </Page>
   )
 }
+
+const StallReason = ({ of }: { of: Execution }) => (
+  <>
+    <strong>
+      Stalled {of.stalledAt === '$function' ? 'in' : 'at'} <StalledStep of={of} />:
+    </strong>{' '}
+    {stallError(of)}
+  </>
+)
 
 function Counts({ of }: { of?: StatusCounts }) {
   const params = useParams()

@@ -1,7 +1,8 @@
-// The controls that filter the list of executions by function and start time.
+// The controls that filter the list of executions by function, start time and kind of stall.
 import { go, here, type Params, useParams } from '../address'
 import { once, useCall } from '../api/live'
 import { literal } from './complete'
+import { type StallKind, stallKinds } from './stalls'
 
 /** The names of the periods that end now, by their duration in the query language. */
 export const periods = new Map([
@@ -12,7 +13,7 @@ export const periods = new Map([
 ])
 
 /** Returns the query for the filters in the URL, or '' if there are none. The time range excludes its end. */
-export const filterQuery = ({ definition, period, from, to }: Params): string =>
+export const filterQuery = ({ definition, period, from, to, stall }: Params): string =>
   [
     ['workflowType =', definition],
     ['startTime >', period && period !== 'custom' && `-${period}`],
@@ -20,6 +21,7 @@ export const filterQuery = ({ definition, period, from, to }: Params): string =>
     ['startTime <', to],
   ]
     .flatMap(([comparison, value]) => (value ? `${comparison} ${literal(String(value))}` : []))
+    .concat(stallKinds[stall as StallKind]?.query ?? [])
     .join(' AND ')
 
 /** Converts a time from the URL to the local time of a datetime-local input. */
@@ -32,7 +34,7 @@ const change = (params: Params) => go(here({ ...params, cursor: '' }))
 
 export function Filters() {
   const params = useParams()
-  const { definition = '', from, to } = params
+  const { definition = '', stall = '', from, to } = params
   const period = params.period ?? (from || to ? 'custom' : '')
   const names = useCall('Definition.List', {}, once).data?.definitions?.map(({ name }) => name!) ?? []
   function applyRange(event: Event) {
@@ -79,8 +81,17 @@ export function Filters() {
           <button>Apply</button>
         </>
       )}
-      {(definition || period) && (
-        <a class="button" href={here({ definition: '', period: '', from: '', to: '', cursor: '' })}>
+      <label class="field">
+        <span>Stalled</span>
+        <select value={stall} onChange={(event) => change({ stall: event.currentTarget.value })}>
+          <option value="">Stalled or not</option>
+          {Object.entries(stallKinds).map(([kind, { label }]) => (
+            <option value={kind}>{label}</option>
+          ))}
+        </select>
+      </label>
+      {(definition || period || stall) && (
+        <a class="button" href={here({ definition: '', period: '', from: '', to: '', stall: '', cursor: '' })}>
           Clear filters
         </a>
       )}
