@@ -1,7 +1,7 @@
 import { denial } from '../api/access'
-import { send } from '../api/call'
+import { call, newRequestId, send } from '../api/call'
 import { type Live, once, useCall, useLive } from '../api/live'
-import type { ClusterStatusResponse, Member } from '../api/types'
+import type { ClusterStatusResponse, Member, StallCount } from '../api/types'
 import { count } from '../format'
 import { Button, useAttempt } from '../ui/action'
 import { Card } from '../ui/page'
@@ -85,5 +85,32 @@ function Panel({ members }: { members: Member[] }) {
         <Failure error={error} />
       </div>
     </Card>
+  )
+}
+
+/** The workflow of cmd/pawl/shop that ends the outage of its courier, and retries the stalled purchases. */
+const endOutage = 'end_courier_outage'
+
+export const isCourierOutage = ({ oldest }: StallCount): boolean =>
+  oldest?.definition === 'purchase' && oldest.stalledAt === 'book_courier'
+
+/** It is empty unless the example shop is registered, because the user's own function may have the same names. */
+export function EndOutageButton() {
+  const { definitions } = useCall('Definition.List', {}, once).data ?? {}
+  const { error, busy, attempt } = useAttempt()
+  if (!definitions?.some(({ name }) => name === endOutage)) return null
+  return (
+    <>
+      <Button
+        operation="Execution.Start"
+        target={endOutage}
+        look="primary"
+        disabled={busy}
+        onClick={() => attempt(() => call('Execution.Start', { name: endOutage, requestId: newRequestId() }))}
+      >
+        End the outage
+      </Button>
+      <Failure error={error} />
+    </>
   )
 }

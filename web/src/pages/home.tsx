@@ -51,7 +51,7 @@ export function HomePage() {
   ].filter(Boolean)
   return (
     <Page title="Home" live={readsExecutions ? live : readsCluster ? cluster : undefined}>
-      <StallCards of={stalls} />
+      <StallCards of={stalls} local={cluster.local} />
       <div class="tiles">
         {readsCluster && <ClusterTile cluster={cluster} />}
         {readsExecutions &&

@@ -9,6 +9,7 @@ import { Icon, type IconName } from '../ui/icon'
 import type { Tone } from '../ui/status'
 import { Table } from '../ui/table'
 import { Time } from '../ui/text'
+import { EndOutageButton, isCourierOutage } from './dev'
 
 const intervalMs = 2000
 /** Limits the rows of each kind. The server returns the largest groups first. */
@@ -56,12 +57,13 @@ export function StalledTile({ of: { parked, retrying } }: { of: Stalls }) {
   )
 }
 
-/** Lists the stalls by function and step. It is empty if no execution is stalled. */
-export function StallCards({ of }: { of: Stalls }) {
+/** Lists the stalls by function and step. It is empty if no execution is stalled. local is true under pawl dev. */
+export function StallCards({ of, local }: { of: Stalls; local: boolean }) {
+  const outage = local ? [...of.parked.stalls, ...of.retrying.stalls].find(isCourierOutage) : undefined
   return (
     <>
-      <StallCard kind="parked" of={of.parked} />
-      <StallCard kind="retrying" of={of.retrying} />
+      <StallCard kind="parked" of={of.parked} outage={outage} />
+      <StallCard kind="retrying" of={of.retrying} outage={outage} />
     </>
   )
 }
@@ -69,15 +71,21 @@ export function StallCards({ of }: { of: Stalls }) {
 interface StallCardProps {
   kind: StallKind
   of: Stalls[StallKind]
+  /** The row that has the button of the example shop. */
+  outage?: StallCount
 }
 
-function StallCard({ kind, of: { total, atLeast, stalls } }: StallCardProps) {
+function StallCard({ kind, of: { total, atLeast, stalls }, outage }: StallCardProps) {
   if (!total) return null
   const { title, note, tone, icon } = cards[kind]
-  const rows = stalls.slice(0, shownGroups)
+  const rows = stalls.filter((row, i) => i < shownGroups || row === outage)
   const others = total - sum(rows.map((row) => row.count))
   const listOf = ({ oldest }: StallCount) =>
-    href(['executions'], { stall: kind, definition: oldest?.definition, query: query({ stalledAt: oldest?.stalledAt }) })
+    href(['executions'], {
+      stall: kind,
+      definition: oldest?.definition,
+      query: query({ stalledAt: oldest?.stalledAt }),
+    })
   return (
     <section class="card stalls" aria-label={title}>
       <header>
@@ -103,7 +111,16 @@ function StallCard({ kind, of: { total, atLeast, stalls } }: StallCardProps) {
             ),
             'number',
           ],
-          ['Error of the oldest', ({ oldest = {} }) => stallError(oldest), 'prose'],
+          [
+            'Error of the oldest',
+            (row) => (
+              <div class="stall-error">
+                <span>{stallError(row.oldest ?? {})}</span>
+                {row === outage && <EndOutageButton />}
+              </div>
+            ),
+            'prose',
+          ],
         ]}
       />
       {others > 0 && (
