@@ -118,7 +118,7 @@ test('a canary is compared, promoted, rolled back, repaired and deleted', async 
   await button(page, 'Retry').click()
   await fill(dialog, { Build: good })
   await dialog.getByLabel('Include executions').check()
-  await button(dialog, 'Retry 1').click()
+  await button(dialog, 'Retry 1 execution').click()
   await expect.poll(() => pawl.execution(bulk)).toMatchObject({ status: 'COMPLETED', build: good })
 
   await page.goto(`/executions/${rerun}`)

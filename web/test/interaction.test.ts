@@ -70,7 +70,12 @@ test('a request and its target link to each other, and a read request cannot run
   await page.goto(`/executions/${executionId}`)
   await act(page, 'Send request', { Payload: '"caviar"' })
   await expect(page.locator('h1')).toHaveText('cart.add_item')
-  await act(page, 'Cancel')
+  await button(page, 'Cancel').click()
+  await expect(page.getByRole('dialog').locator('footer .actions button')).toHaveText([
+    'Keep the request',
+    'Cancel the request',
+  ])
+  await button(page, 'Cancel the request').click()
   await act(page, 'Retry')
   await expect(badge(page)).toHaveText('Running')
   await page

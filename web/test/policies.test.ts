@@ -165,7 +165,7 @@ test('a canceled execution shows its compensations', async ({ page, pawl }) => {
   await pawl.work('hotel')
   await pawl.work('car')
   await page.goto(`/executions/${id}`)
-  await act(page, 'Cancel')
+  await act(page, 'Cancel', {}, 'These compensations will run:undo_car undoes carundo_hotel undoes hotel')
   await expect(badge(page)).toHaveText(['Running', 'Compensating'])
   await expect(row(page, 'car_compensation')).toBeVisible()
   await expect(page.getByRole('button', { name: /^(Cancel|Upgrade)$/ })).toHaveCount(0)

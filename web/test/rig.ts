@@ -164,6 +164,16 @@ export async function fill(form: Locator, fields: Record<string, string>) {
   }
 }
 
+/** The labels of the confirming buttons that differ from the label of their action. */
+const confirmations: Partial<Record<string, string>> = {
+  Edit: 'Save',
+  Cancel: 'Cancel the execution',
+  'Cancel again': 'Cancel the execution again',
+  'Force cancel': 'Force the cancellation',
+  Skip: 'Skip the step',
+  Finish: 'Finish the task',
+}
+
 /** Clicks an action, fills its fields by their labels, and confirms it. */
 export async function act(within: Page | Locator, name: string, fields: Record<string, string> = {}, says = '') {
   const opener = button(within, name).first()
@@ -171,7 +181,8 @@ export async function act(within: Page | Locator, name: string, fields: Record<s
   const dialog = opener.page().getByRole('dialog')
   await fill(dialog, fields)
   await expect(dialog).toContainText(says)
-  await button(dialog, name === 'Edit' ? 'Save' : name.replace(/^New /, 'Create ')).click()
+  await expect(dialog.getByRole('button', { name: /^(Go back|Keep running)$/ })).toBeEnabled()
+  await button(dialog, confirmations[name] ?? name.replace(/^New /, 'Create ')).click()
   await expect(dialog).toBeHidden()
 }
 

@@ -24,7 +24,9 @@ test('an operator finds a stalled function, forces its end, and repeats its fail
 
   await page.goto('/')
   await link(page, 'Stalled 1').click()
-  await expect(page.locator('[data-row]')).toHaveText([/Stalled.*billing.*division by zero/])
+  await expect(page.locator('[data-row]')).toHaveText([
+    /Retrying.*billing.*Stalled in the function’s code: division by zero/,
+  ])
   await row(page, 'billing').getByRole('link').click()
   const notice = (text: string) => page.locator('.notice').filter({ hasText: text })
   await expect(notice('No worker is polling')).toContainText('serve()')
@@ -32,7 +34,7 @@ test('an operator finds a stalled function, forces its end, and repeats its fail
   await expect(notice('other arguments')).toContainText('debit')
   await expect(row(page, 'compensate.refund')).toContainText('Registered')
 
-  await act(page, 'Cancel')
+  await act(page, 'Cancel', {}, 'These compensations will run:refund')
   await act(page, 'Cancel again')
   await expect(row(page, '$cancel')).toHaveCount(2)
   await act(page, 'Force cancel')
@@ -103,4 +105,17 @@ test('a step without a document has a page with the defaults of steps', async ({
   await page.goto('/queues/crate.v1')
   await expect(page.locator('main')).toContainText('serve()')
   await expect(page.locator('main')).not.toContainText('worker run')
+})
+
+test('the cancel dialog admits that it cannot list the compensations of earlier rounds', async ({ page, pawl }) => {
+  const id = await startFunction(pawl, 'lease')
+  await page.goto(`/executions/${id}`)
+  await button(page, 'Cancel').click()
+  const dialog = page.getByRole('dialog')
+  await expect(dialog).toContainText('No compensation will run')
+  const calls = [{ kind: 'CALL_KIND_COMPENSATION' as const, ref: 'compensate.repay', name: 'repay' }]
+  await runFunction(pawl, 'lease', {
+    advance: { protocol: 2, calls, continue: { input: '{}', compensations: 'KEEP' } },
+  })
+  await expect(dialog).toContainText(/Compensations may run.*earlier rounds/)
 })

@@ -117,9 +117,9 @@ test('a failure workflow is linked both ways, and a retry after it needs confirm
   await page.getByLabel('Select all matches').check()
   await button(page, 'Retry').click()
   await expect(dialog).toContainText('The failure workflow has already run for 1 execution')
-  await expect(button(dialog, 'Retry 0')).toBeDisabled()
+  await expect(button(dialog, 'Retry 0 executions')).toBeDisabled()
   await dialog.getByLabel('Include executions').check()
-  await button(dialog, 'Retry 1').click()
+  await button(dialog, 'Retry 1 execution').click()
   await expect(dialog).toContainText('Applied to 1 execution')
 })
 

@@ -8,6 +8,7 @@ import { shortId } from '../format'
 import { retryStalled } from '../forward/retry'
 import { title } from '../graph/kinds'
 import { asObject, fieldsOf, wrapped } from '../json'
+import { PageScript } from '../scripts'
 import { executionOf } from '../search/links'
 import { type Action, payloadField, reasonField } from '../ui/action'
 import { withCode } from '../ui/advice'
@@ -34,7 +35,9 @@ export const plainVerbs = {
 export type PlainVerb = keyof typeof plainVerbs
 
 export const cancelEffect =
-  'The execution stops waiting, and its queued steps are canceled. Running steps can finish. Its compensations then run, and it ends as terminated.'
+  'The execution stops waiting, and its queued steps are canceled. Running steps can finish. Its compensations then undo its work, and it ends.'
+
+export const reusedKeyEffect = 'A new start with its key would repeat its effects.'
 
 const valueField: Field = { ...payloadField, hint: 'Any JSON value, such as "yes" or {"approved": true}.' }
 
@@ -62,6 +65,7 @@ export function executionActions(
     look,
     operation: `Execution.${label}`,
     says: plainVerbs[label] + more,
+    decline: label === 'Terminate' ? declineStop(execution) : undefined,
     fields: { reason: reasonField },
     command: ({ build, reason }) => command(`execution ${label.toLowerCase()}`, [id], { build, reason }),
     ...(label === 'Retry' || label === 'Restart'
@@ -108,9 +112,7 @@ export function executionActions(
     subject,
     look: 'danger',
     operation: 'Execution.Delete',
-    says:
-      plainVerbs.Delete +
-      (execution.forwardOnly && execution.key ? ' A new start with its key would repeat its effects.' : ''),
+    says: plainVerbs.Delete + (execution.forwardOnly && execution.key ? ` ${reusedKeyEffect}` : ''),
     command: () => command('execution delete', [id]),
     run: (_, requestId) => call('Execution.Delete', { executionId: id, requestId }).then(() => go('/executions')),
   }
@@ -279,6 +281,8 @@ function beginNow(executionId: string, subject: string): Action {
 
 const cancelRequest = (execution: Execution, subject: string): Action => ({
   ...cancelActions(execution, subject)[0],
+  confirm: 'Cancel the request',
+  decline: 'Keep the request',
   says: 'An unread request is removed from the inbox. If the function has read it, the function still processes it, and the reply is discarded.',
 })
 
@@ -316,30 +320,43 @@ function retryNow(delayed: WaitReason[], subject: string): Action {
   }
 }
 
+/** Returns the label of the button that declines to stop an execution. "Keep running" fits only one that is running. */
+const declineStop = ({ status, canceling, compensating }: Execution): string | undefined =>
+  status === 'RUNNING' && !canceling && !compensating ? 'Keep running' : undefined
+
 function cancelActions(execution: Execution, subject: string): Action[] {
   const { id: executionId = '', canceling, forwardOnly } = execution
   // A forward-only function whose step is stalled can still handle the request.
   const stalled = forwardOnly ? execution.stalledAt === '$function' : execution.stalled
-  const cancel = (label: string, says: string, force = false): Action => ({
+  const cancel = (label: string, confirm: string, says: string, force = false): Action => ({
     label,
+    confirm,
+    decline: declineStop(execution),
     subject,
     look: 'danger',
     operation: 'Execution.Cancel',
     says,
     fields: { reason: reasonField },
-    preview: () => dryRun(executionId, { verb: 'CANCEL' }, forwardOnly ? warningNotice : confirmRepeat),
+    preview: async () => (
+      <>
+        {!execution.requestFunction && <PageScript>{(s) => <s.PendingCompensations id={executionId} />}</PageScript>}
+        {await dryRun(executionId, { verb: 'CANCEL' }, forwardOnly ? warningNotice : confirmRepeat)}
+      </>
+    ),
     command: ({ reason }) => command('execution cancel', [executionId], { force, reason }),
     run: ({ reason }, requestId) => call('Execution.Cancel', { executionId, force, reason, requestId }),
   })
   const request = canceling
     ? cancel(
         'Cancel again',
+        'Cancel the execution again',
         'The function has not ended since the last request. Its calls are interrupted again, unless they are running or shielded.',
       )
-    : cancel('Cancel', cancelEffect)
+    : cancel('Cancel', 'Cancel the execution', cancelEffect)
   const forced = cancel(
     'Force cancel',
-    'The function can make no further calls, not even to clean up. Running steps can finish. The server then runs the registered compensations, and the execution ends as terminated.',
+    'Force the cancellation',
+    'The function can make no further calls, not even to clean up. Running steps can finish. The server then runs the registered compensations, and the execution ends.',
     true,
   )
   return canceling || stalled ? [request, forced] : [request]
@@ -360,6 +377,7 @@ function sendMessage(executionId: string, subject: string): Action {
 function finish({ id: taskId, ref, kind, queue }: Task): Action {
   return {
     label: 'Finish',
+    confirm: 'Finish the task',
     subject: `${ref} manually`,
     operation: 'Task.Update',
     target: () => (kind === 'HUMAN' ? waitingTask : queue),
@@ -376,6 +394,7 @@ function finish({ id: taskId, ref, kind, queue }: Task): Action {
 export function skip(executionId: string, ref: string): Action {
   return {
     label: 'Skip',
+    confirm: 'Skip the step',
     subject: ref,
     operation: 'Execution.Skip',
     says: 'The step will not run. Later steps use this output instead.',

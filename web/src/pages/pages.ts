@@ -1,12 +1,13 @@
 // The script with the pages of definitions, tasks, entities, functions, deployments, queues, schedules, events, human
 // tasks, integrations and secrets, and with the graph, the conversation and the stream of an execution. It also has the
-// bulk dialog and the banners of forward-only executions and uncertain calls.
+// bulk dialog, the list of pending compensations, and the banners of forward-only executions and uncertain calls.
 export { Conversation } from '../agent/conversation'
 export { EditorPage } from '../definition/editor'
 export { DefinitionsPage } from '../definition/list'
 export { DefinitionPage } from '../definition/page'
 export { DeploymentsPage } from '../deployment/page'
 export { EntitiesPage } from '../entity/list'
+export { PendingCompensations } from '../execution/pending-compensations'
 export { Progress } from '../execution/progress'
 export { Stream } from '../execution/stream'
 export { UncertainCalls } from '../execution/uncertain'

@@ -4,11 +4,12 @@ import { once, refresh, useLive } from '../api/live'
 import type { BulkResult } from '../api/types'
 import { buildField } from '../deployment/field'
 import { otherWarning, Plan } from '../execution/plan'
-import { cancelEffect, plainVerbs } from '../execution/verbs'
+import { cancelEffect, plainVerbs, reusedKeyEffect } from '../execution/verbs'
 import { count, plural } from '../format'
 import { retryEffect } from '../forward/retry'
 import { Button, reasonField } from '../ui/action'
 import { AdvisedText, withCode } from '../ui/advice'
+import { Choice } from '../ui/dialog'
 import { Form, useFields } from '../ui/form'
 import { Failure, Notice } from '../ui/status'
 import { command, Copy, ExecutionLink } from '../ui/text'
@@ -32,6 +33,8 @@ interface BulkProps {
 
 function effectOf(verb: BulkVerb, hasClassic: boolean, hasForward: boolean): string {
   if (verb === 'Cancel') return cancelEffect
+  if (verb === 'Delete' && hasForward) return `${plainVerbs.Delete} ${reusedKeyEffect}`
+  if (verb === 'Terminate') return `${plainVerbs.Terminate} Compensations do not run.`
   if (verb !== 'Retry') return plainVerbs[verb]
   if (hasClassic && hasForward) return `\nForward-only functions: ${retryEffect}\nOther executions: ${plainVerbs.Retry}`
   return hasClassic ? plainVerbs.Retry : hasForward ? retryEffect : ''
@@ -179,13 +182,15 @@ function Part(props: BulkProps & { from: Bookmark; onNext: (from: Bookmark) => v
           label="Copy as command"
           text={() => command(`execution ${label.toLowerCase()}`, query ? [] : idsOf(chosen), { query, build, reason })}
         />
-        <Button
-          operation={`Execution.${label}`}
-          look={['Cancel', 'Terminate', 'Delete'].includes(label) ? 'primary danger' : 'primary'}
-          disabled={!chosen.length}
-        >
-          {label} {count(chosen.length)}
-        </Button>
+        <Choice decline={label === 'Cancel' || label === 'Terminate' ? 'Keep running' : undefined}>
+          <Button
+            operation={`Execution.${label}`}
+            look={['Cancel', 'Terminate', 'Delete'].includes(label) ? 'primary danger' : 'primary'}
+            disabled={!chosen.length}
+          >
+            {label} {plural(chosen.length, 'execution')}
+          </Button>
+        </Choice>
       </footer>
     </Form>
   )
@@ -236,9 +241,11 @@ function Stopped({ run: { unknown, left, error }, onContinue }: { run: Run; onCo
         </Notice>
       )}
       <footer>
-        <button type="button" class="primary" onClick={onContinue}>
-          Continue
-        </button>
+        <Choice decline="Do not continue">
+          <button type="button" class="primary" onClick={onContinue}>
+            Continue
+          </button>
+        </Choice>
       </footer>
     </>
   )

@@ -7,7 +7,7 @@ import { CallError } from '../api/request'
 import { session } from '../api/session'
 import type { Problem } from '../api/types'
 import { useStore } from '../store'
-import { closeDialog, openDialog } from './dialog'
+import { Choice, closeDialog, openDialog } from './dialog'
 import { type Field, Form, useFields, type Values } from './form'
 import { Loaded } from './page'
 import { Denied, Failure, Notice, Problems } from './status'
@@ -23,6 +23,10 @@ export interface Action {
   look?: 'primary' | 'danger'
   /** What will happen. */
   says: string
+  /** The label of the confirming button. Set it if label could also mean "leave this dialog". */
+  confirm?: string
+  /** The label of the button that closes the dialog without any change. The default is "Go back". */
+  decline?: string
   fields?: Record<string, Field>
   /** Asks the server what would happen. The action cannot be confirmed while this fails. */
   preview?: (values: Values) => Promise<ComponentChildren>
@@ -124,7 +128,8 @@ export function useAttempt<T>() {
 }
 
 /** "Edit" and "New …" open a form, so they do not describe the button that submits it. */
-const submitLabel = ({ label }: Action): string => (label === 'Edit' ? 'Save' : label.replace(/^New /, 'Create '))
+const submitLabel = ({ label, confirm }: Action): string =>
+  confirm ?? (label === 'Edit' ? 'Save' : label.replace(/^New /, 'Create '))
 
 function Confirmation({ action }: { action: Action }) {
   const { data: outcome, busy, error, attempt } = useAttempt<Outcome | undefined>()
@@ -174,14 +179,16 @@ function Confirmation({ action }: { action: Action }) {
       {denied ? <Denied>{denied}</Denied> : !planChanged && (!rejected || reread) && <Failure error={error} />}
       <footer>
         {action.command && <Copy named label="Copy as command" text={action.command(values)} />}
-        <Button
-          operation={action.operation}
-          target={target}
-          look={`primary ${action.look ?? ''}`}
-          disabled={busy || preview.data === undefined || previewKey(settled) !== previewKey(values)}
-        >
-          {submitLabel(action)}
-        </Button>
+        <Choice decline={action.decline}>
+          <Button
+            operation={action.operation}
+            target={target}
+            look={`primary ${action.look ?? ''}`}
+            disabled={busy || preview.data === undefined || previewKey(settled) !== previewKey(values)}
+          >
+            {submitLabel(action)}
+          </Button>
+        </Choice>
       </footer>
     </Form>
   )

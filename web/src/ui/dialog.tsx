@@ -16,6 +16,18 @@ export const hasDialog = (): boolean => !!open.value
 
 address.watch(closeDialog)
 
+/** Puts a button that closes the dialog without any change before the confirming button, which is the child. */
+export function Choice({ decline = 'Go back', children }: { decline?: string; children: ComponentChildren }) {
+  return (
+    <div class="actions">
+      <button type="button" onClick={closeDialog}>
+        {decline}
+      </button>
+      {children}
+    </div>
+  )
+}
+
 /** A suspended dialog is hidden, but keeps the state of its content. */
 export function Dialog({ suspended }: { suspended: boolean }) {
   const dialog = useStore(open)
