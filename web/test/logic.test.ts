@@ -5,6 +5,7 @@ import { entriesOf, usageOf } from '../src/agent/records'
 import { matches } from '../src/api/pattern'
 import type { Task } from '../src/api/types'
 import { toJson, toYaml } from '../src/definition/yaml'
+import { ticksOf } from '../src/execution/axis'
 import { idleSpans, scaleOf } from '../src/execution/scale'
 import { cause, duration, shellWord, shortId } from '../src/format'
 import { layout, overlaps } from '../src/graph/layout'
@@ -326,4 +327,13 @@ test('a conversation shows the structured output and tool arguments that each ad
     const entries = entriesOf([{ kind: '$step', name: 'support.model', status: 'COMPLETED', output }])
     expect(entries, field).toMatchObject([{ parts: [{ text }, { arguments: text }] }])
   }
+})
+
+test('the axis omits the labels that repeat or do not fit, and keeps its ends', () => {
+  const labels = (width: number, end: number, idle: [number, number][] = []) =>
+    ticksOf(scaleOf([0, end], idle), 0, width).map(({ place, label }) => `${place}: ${label}`)
+  expect(labels(400, 400)).toEqual(['0: 0 ms', '0.25: 100 ms', '0.5: 200 ms', '0.75: 300 ms', '1: 400 ms'])
+  expect(labels(130, 400)).toEqual(['0: 0 ms', '1: 400 ms'])
+  expect(labels(400, 3_599_000)).toEqual(['0: 0 ms', '0.25: 14 min 59 s', '0.5: 29 min 59 s', '1: 59 min 59 s'])
+  expect(labels(400, 7_200_090, [[30, 7_200_030]])).toEqual(['0: 0 ms', '0.25: 25 ms', '1: 2 h'])
 })

@@ -6,6 +6,7 @@ import { kindName, title } from '../graph/kinds'
 import { Icon } from '../ui/icon'
 import { look, StatusIcon, statusWords } from '../ui/status'
 import { useViewport } from '../ui/viewport'
+import { ticksOf } from './axis'
 import { BatchLabel, ItemLabel } from './batch-label'
 import { compensatedStep } from './compensations'
 import { hasFailed, isOpen, onlyWaits, readyAt, type Row, shownStatus, spanOf, timesOf, took } from './rows'
@@ -63,11 +64,7 @@ export function Waterfall({ rows, now, selected, onToggle }: WaterfallProps) {
       </div>
       <div class="line axis">
         <span>{rows.some(({ task }) => task.kind === '$function') ? 'Call' : 'Step'}</span>
-        <div class="track">
-          {ticks(scale, whole[0]).map(([place, label]) => (
-            <span style={{ left: percent(place) }}>{label}</span>
-          ))}
-        </div>
+        <Axis scale={scale} start={whole[0]} />
         <span class="took">Duration</span>
       </div>
       <div class="rows" ref={view.ref}>
@@ -126,12 +123,15 @@ function extent(rows: Row[], now: number): { whole: Span; idle: Span[] } {
   return { whole, idle: idleSpans(whole, busy) }
 }
 
-/** Returns the positions and labels of the time axis, without repeated labels. */
-function ticks(scale: Scale, start: number): [number, string][] {
-  if (scale.time(1) === start) return [[0, 'All steps took less than 1 ms']]
-  return [0, 0.25, 0.5, 0.75, 1]
-    .map((place): [number, string] => [place, duration(scale.time(place) - start)])
-    .filter(([, label], i, all) => label !== all[i - 1]?.[1])
+function Axis({ scale, start }: { scale: Scale; start: number }) {
+  const { ref, width } = useViewport()
+  return (
+    <div class="track" ref={ref}>
+      {ticksOf(scale, start, width).map(({ place, label, shift }) => (
+        <span style={{ left: percent(place), translate: percent(-shift) }}>{label}</span>
+      ))}
+    </div>
+  )
 }
 
 const percent = (share: number): string => `${100 * share}%`
