@@ -5,7 +5,6 @@ import { href } from './address'
 import { denial, type Operation } from './api/access'
 import { session } from './api/session'
 import { ExecutionPage } from './execution/page'
-import { ClusterPage } from './pages/cluster'
 import { HomePage } from './pages/home'
 import { PageScript, PolicyScript } from './scripts'
 import { ExecutionsPage } from './search/executions'
@@ -77,7 +76,7 @@ export function pageAt(path: string[]): ComponentChildren {
     case 'secrets':
       return <PageScript>{(s) => <s.SecretsPage />}</PageScript>
     case 'cluster':
-      return <ClusterPage />
+      return <PageScript>{(s) => <s.ClusterPage />}</PageScript>
     case 'access':
     case 'audit':
       return <AccessLoader path={path} />

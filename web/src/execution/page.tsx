@@ -18,7 +18,6 @@ import { callSteps } from './calls'
 import { CompensationOutcome, Compensations, hasCompensations, RemainingEffects } from './compensations'
 import { EndReason } from './failure'
 import { FailureWorkflowLinks, Related } from './failure-workflow'
-import { History } from './history'
 import { ParkedCalls } from './parked'
 import { RequestButton } from './request'
 import { type Inspected, isModelCall, type Row } from './rows'
@@ -151,7 +150,7 @@ export function ExecutionPage({ id }: { id: string }) {
             ) : view === 'conversation' ? (
               <PageScript>{(s) => <s.Conversation run={run} />}</PageScript>
             ) : view === 'history' ? (
-              <History run={listed} />
+              <PageScript>{(s) => <s.History run={listed} />}</PageScript>
             ) : (
               <Waterfall key={page} rows={rows} now={millis(run.now)} selected={task} onToggle={toggle} />
             )}

@@ -6,24 +6,8 @@ import { Card, Facts, Page } from '../ui/page'
 import { Badge, Notice, type Tone } from '../ui/status'
 import { Table } from '../ui/table'
 import { command, Time } from '../ui/text'
-import { type Cluster, DevPanel, roleOf, useCluster } from './dev'
-
-const historyLost = (member: Member) => member.history?.state === 'lost'
-const historyMissing = (member: Member) => historyLost(member) || member.history?.state === 'unavailable'
-
-export function Health({ cluster: { data, error } }: { cluster: Cluster }) {
-  if (error) return <Badge tone="quiet">Unknown</Badge>
-  if (!data) return null
-  const { leaderId, members = [] } = data
-  if (!leaderId) return <Badge tone="bad">No leader</Badge>
-  if (members.some(historyLost)) return <Badge tone="bad">History lost</Badge>
-  if (members.some((member) => !member.alive || historyMissing(member))) return <Badge tone="warn">Degraded</Badge>
-  return members.some((member) => member.warnings) ? (
-    <Badge tone="warn">Warnings</Badge>
-  ) : (
-    <Badge tone="good">Healthy</Badge>
-  )
-}
+import { DevPanel, roleOf, useCluster } from './dev'
+import { Health, historyLost, historyMissing } from './health'
 
 const historyTones: Partial<Record<string, Tone>> = {
   complete: 'good',

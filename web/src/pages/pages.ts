@@ -1,12 +1,14 @@
 // The script with the pages of definitions, tasks, entities, functions, deployments, queues, schedules, events, human
-// tasks, integrations and secrets, and with the graph, the conversation and the stream of an execution. It also has the
-// bulk dialog, the list of pending compensations, and the banners of forward-only executions and uncertain calls.
+// tasks, integrations, secrets and the cluster, and with the graph, history, conversation and stream of an execution.
+// It also has the bulk dialog, the list of pending compensations, and the banners of forward-only executions and
+// uncertain calls.
 export { Conversation } from '../agent/conversation'
 export { EditorPage } from '../definition/editor'
 export { DefinitionsPage } from '../definition/list'
 export { DefinitionPage } from '../definition/page'
 export { DeploymentsPage } from '../deployment/page'
 export { EntitiesPage } from '../entity/list'
+export { History } from '../execution/history'
 export { PendingCompensations } from '../execution/pending-compensations'
 export { Progress } from '../execution/progress'
 export { Stream } from '../execution/stream'
@@ -14,6 +16,7 @@ export { UncertainCalls } from '../execution/uncertain'
 export { Remedies } from '../forward/remedies'
 export { Bulk } from '../search/bulk'
 export { TasksPage } from '../search/tasks'
+export { ClusterPage } from './cluster'
 export { EventsPage, HandlerPage } from './events'
 export { InboxPage } from './inbox'
 export { IntegrationsPage } from './integrations'
