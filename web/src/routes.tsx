@@ -5,9 +5,7 @@ import { href } from './address'
 import { denial, type Operation } from './api/access'
 import { session } from './api/session'
 import { ExecutionPage } from './execution/page'
-import { ClusterPage } from './pages/cluster'
 import { HomePage } from './pages/home'
-import { QueuesPage } from './pages/queues'
 import { PageScript, PolicyScript } from './scripts'
 import { ExecutionsPage } from './search/executions'
 import type { IconName } from './ui/icon'
@@ -66,7 +64,7 @@ export function pageAt(path: string[]): ComponentChildren {
     case 'deployments':
       return <PageScript>{(s) => <s.DeploymentsPage application={name} />}</PageScript>
     case 'queues':
-      return <QueuesPage name={name} />
+      return <PageScript>{(s) => <s.QueuesPage name={name} />}</PageScript>
     case 'schedules':
       return <PageScript>{(s) => (name ? <s.SchedulePage name={name} /> : <s.SchedulesPage />)}</PageScript>
     case 'events':
@@ -78,7 +76,7 @@ export function pageAt(path: string[]): ComponentChildren {
     case 'secrets':
       return <PageScript>{(s) => <s.SecretsPage />}</PageScript>
     case 'cluster':
-      return <ClusterPage />
+      return <PageScript>{(s) => <s.ClusterPage />}</PageScript>
     case 'access':
     case 'audit':
       return <AccessLoader path={path} />

@@ -10,7 +10,7 @@ import { buildHref, entityHref, executionsWhere, tasksWhere } from '../search/li
 import { ActionButton } from '../ui/action'
 import { Icon } from '../ui/icon'
 import { Card, Empty, Facts, Page, Tabs } from '../ui/page'
-import { Badge, Notice, Status } from '../ui/status'
+import { Badge, ExecutionStatusBadge, Notice } from '../ui/status'
 import { command, Copy, Time } from '../ui/text'
 import { Family, Selection, Trace, UnreadMessages } from './aside'
 import { CallPages, readCalls } from './call-pages'
@@ -18,7 +18,6 @@ import { callSteps } from './calls'
 import { CompensationOutcome, Compensations, hasCompensations, RemainingEffects } from './compensations'
 import { EndReason } from './failure'
 import { FailureWorkflowLinks, Related } from './failure-workflow'
-import { History } from './history'
 import { ParkedCalls } from './parked'
 import { RequestButton } from './request'
 import { type Inspected, isModelCall, type Row } from './rows'
@@ -100,7 +99,7 @@ export function ExecutionPage({ id }: { id: string }) {
       live={live}
       badge={
         <>
-          <Status of={run.execution?.status} />
+          <ExecutionStatusBadge of={run.execution} />
           <StateBadge run={run} />
         </>
       }
@@ -151,7 +150,7 @@ export function ExecutionPage({ id }: { id: string }) {
             ) : view === 'conversation' ? (
               <PageScript>{(s) => <s.Conversation run={run} />}</PageScript>
             ) : view === 'history' ? (
-              <History run={listed} />
+              <PageScript>{(s) => <s.History run={listed} />}</PageScript>
             ) : (
               <Waterfall key={page} rows={rows} now={millis(run.now)} selected={task} onToggle={toggle} />
             )}

@@ -3,11 +3,13 @@ import { useLayoutEffect, useMemo, useReducer, useState } from 'preact/hooks'
 import { once, refresh, useLive } from '../api/live'
 import type { BulkResult } from '../api/types'
 import { buildField } from '../deployment/field'
-import { otherWarning, Plan, withCode } from '../execution/plan'
-import { cancelEffect, plainVerbs } from '../execution/verbs'
+import { otherWarning, Plan } from '../execution/plan'
+import { cancelEffect, plainVerbs, reusedKeyEffect } from '../execution/verbs'
 import { count, plural } from '../format'
 import { retryEffect } from '../forward/retry'
 import { Button, reasonField } from '../ui/action'
+import { AdvisedText, withCode } from '../ui/advice'
+import { Choice } from '../ui/dialog'
 import { Form, useFields } from '../ui/form'
 import { Failure, Notice } from '../ui/status'
 import { command, Copy, ExecutionLink } from '../ui/text'
@@ -31,6 +33,8 @@ interface BulkProps {
 
 function effectOf(verb: BulkVerb, hasClassic: boolean, hasForward: boolean): string {
   if (verb === 'Cancel') return cancelEffect
+  if (verb === 'Delete' && hasForward) return `${plainVerbs.Delete} ${reusedKeyEffect}`
+  if (verb === 'Terminate') return `${plainVerbs.Terminate} Compensations do not run.`
   if (verb !== 'Retry') return plainVerbs[verb]
   if (hasClassic && hasForward) return `\nForward-only functions: ${retryEffect}\nOther executions: ${plainVerbs.Retry}`
   return hasClassic ? plainVerbs.Retry : hasForward ? retryEffect : ''
@@ -114,7 +118,7 @@ function Part(props: BulkProps & { from: Bookmark; onNext: (from: Bookmark) => v
               Skipped {plural(risky.length, 'execution')} without confirmation: <Links to={risky} />
             </Notice>
           )}
-          <Notes verb={label} results={done.filter(hasNote)} />
+          <Notes results={done.filter(hasNote)} />
           <Refused
             results={[...(hasForward ? refused : []), ...run.results.filter((r) => isRejected(r) && !r.error?.plan)]}
           />
@@ -165,7 +169,7 @@ function Part(props: BulkProps & { from: Bookmark; onNext: (from: Bookmark) => v
               </label>
             </>
           )}
-          <Notes verb={label} results={accepted.filter(hasNote)} />
+          <Notes results={accepted.filter(hasNote)} />
           <Refused results={refused} />
           {!chosen.length && nextPart}
         </>
@@ -178,13 +182,15 @@ function Part(props: BulkProps & { from: Bookmark; onNext: (from: Bookmark) => v
           label="Copy as command"
           text={() => command(`execution ${label.toLowerCase()}`, query ? [] : idsOf(chosen), { query, build, reason })}
         />
-        <Button
-          operation={`Execution.${label}`}
-          look={['Cancel', 'Terminate', 'Delete'].includes(label) ? 'primary danger' : 'primary'}
-          disabled={!chosen.length}
-        >
-          {label} {count(chosen.length)}
-        </Button>
+        <Choice decline={label === 'Cancel' || label === 'Terminate' ? 'Keep running' : undefined}>
+          <Button
+            operation={`Execution.${label}`}
+            look={['Cancel', 'Terminate', 'Delete'].includes(label) ? 'primary danger' : 'primary'}
+            disabled={!chosen.length}
+          >
+            {label} {plural(chosen.length, 'execution')}
+          </Button>
+        </Choice>
       </footer>
     </Form>
   )
@@ -235,9 +241,11 @@ function Stopped({ run: { unknown, left, error }, onContinue }: { run: Run; onCo
         </Notice>
       )}
       <footer>
-        <button type="button" class="primary" onClick={onContinue}>
-          Continue
-        </button>
+        <Choice decline="Do not continue">
+          <button type="button" class="primary" onClick={onContinue}>
+            Continue
+          </button>
+        </Choice>
       </footer>
     </>
   )
@@ -261,17 +269,25 @@ function Links({ to }: { to: BulkResult[] }) {
   )
 }
 
-/** Lists the executions for which the server returns a warning. For a retry, it means that calls are skipped. */
-function Notes({ verb, results }: { verb: BulkVerb; results: BulkResult[] }) {
-  if (!results.length) return null
-  const executions = plural(results.length, 'execution')
+/** Lists the executions for which the server returns a warning. */
+function Notes({ results }: { results: BulkResult[] }) {
+  const [skipped, others] = [results.filter((r) => r.skippedCalls), results.filter((r) => !r.skippedCalls)]
   return (
-    <Notice tone="warn">
-      {verb === 'Retry'
-        ? `Calls that need your decision are skipped in ${executions}. Open each execution to resolve them:`
-        : withCode(`There is a warning for ${executions}. The first one is: ${results[0].warning}`)}
-      <Links to={results} />
-    </Notice>
+    <>
+      {skipped.length > 0 && (
+        <Notice tone="warn">
+          Calls that need your decision are skipped in {plural(skipped.length, 'execution')}. Open each execution to
+          resolve them:
+          <Links to={skipped} />
+        </Notice>
+      )}
+      {others.length > 0 && (
+        <Notice tone="warn">
+          There is a warning for {plural(others.length, 'execution')}. The first one is: {withCode(others[0].warning!)}
+          <Links to={others} />
+        </Notice>
+      )}
+    </>
   )
 }
 
@@ -284,7 +300,7 @@ function Refused({ results }: { results: BulkResult[] }) {
       <ul>
         {results.slice(0, 3).map(({ executionId, error }) => (
           <li>
-            <ExecutionLink id={executionId} /> {withCode(error?.message ?? '')}
+            <ExecutionLink id={executionId} /> <AdvisedText text={error?.message} advice={error?.advice} />
           </li>
         ))}
       </ul>
