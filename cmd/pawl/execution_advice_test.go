@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os/exec"
 	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -69,7 +71,7 @@ func TestPrintedCommandReleasesOnlyItsOwnTenant(t *testing.T) {
 	d := newDesk(t)
 	d.want(0, "namespace create billing")
 	d.want(0, "definition apply -n billing "+write(t, "sms.yaml", smsDocuments))
-	for _, tenant := range []string{"Ca$hflow $(echo X)  Ltd", "O'Neil `pawl policy close customers`", `a --namespace default "b"`, strings.Repeat("long name ", 12) + "x"} {
+	for _, tenant := range []string{"Ca$hflow $(echo X)  Ltd", "O'Neil `pawl policy close customers`", `a --namespace default "b"`, `"quoted"`, strings.Repeat("long name ", 12) + "x"} {
 		input, _ := json.Marshal(map[string]string{"to": tenant})
 		run := func(args ...string) ran {
 			t.Helper()
@@ -79,7 +81,7 @@ func TestPrintedCommandReleasesOnlyItsOwnTenant(t *testing.T) {
 			}
 			return r
 		}
-		run("policy", "open", "customers", "--key", tenant, "-n", "billing")
+		run("policy", "open", "customers", "--key", strconv.Quote(tenant), "-n", "billing")
 		id := firstValue.FindStringSubmatch(run("execution", "start", "send", "--input", string(input), "-n", "billing", "-o", "json").out)[2]
 		var why struct {
 			Reasons []struct{ Advice []struct{ Command string } }
@@ -88,7 +90,11 @@ func TestPrintedCommandReleasesOnlyItsOwnTenant(t *testing.T) {
 			t.Fatalf("got %+v and the error %v, want one command", why, err)
 		}
 		fromAPI := printedLine(t, ran{out: " " + why.Reasons[0].Advice[0].Command}, "--key")
-		if want := []string{"--namespace", "billing", "policy", "close", "customers", "--key", tenant}; fmt.Sprintf("%q", fromAPI) != fmt.Sprintf("%q", want) {
+		want := []string{"--namespace", "billing", "policy", "close", "customers", "--key", tenant}
+		if tenant[0] == '"' { // The CLI removes one level of quotes.
+			want[len(want)-1] = strconv.Quote(tenant)
+		}
+		if !slices.Equal(fromAPI, want) {
 			t.Errorf("got %q, want %q", fromAPI, want)
 		}
 		run(printedLine(t, run("execution", "why", id, "-n", "billing"), "--key")...)
@@ -117,4 +123,5 @@ func TestCanceledExecutionDiffersFromATerminatedOne(t *testing.T) {
 			t.Errorf("%s: got canceled %t, want %t", name, got, want)
 		}
 	}
+	d.want(0, "execution cancel $abandoned", "already terminated", "does not run its 1 remaining compensation")
 }

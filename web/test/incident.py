@@ -23,7 +23,7 @@ def wire(cents: int) -> str:
 
 
 @pawl.step(retries=0)
-def book_courier() -> None:
+def example_book_courier() -> None:
     raise ConnectionError("the courier is down")
 
 
@@ -56,8 +56,8 @@ def salary(month: int) -> None:
 
 
 @pawl.durable
-def purchase() -> None:
-    book_courier()
+def example_purchase() -> None:
+    example_book_courier()
 
 
 pawl.serve()

@@ -101,19 +101,19 @@ test('the home page starts with both kinds of stalls, and the list separates the
 })
 
 test('a stalled purchase has a button only if the workflow that ends the outage exists', async ({ page, pawl }) => {
-  await startStalled(pawl, 'purchase')
+  await startStalled(pawl, 'example_purchase')
   await startStalled(pawl, 'payout', { cents: 100 })
   const definitions = page.waitForResponse(/DefinitionService\/List$/)
   await page.goto('/')
   await (await definitions).finished()
-  await expect(row(card(page, 'Stalled, needs a person'), 'purchase')).toContainText('the courier is down')
+  await expect(row(card(page, 'Stalled, needs a person'), 'example_purchase')).toContainText('the courier is down')
   await expect(button(page, 'End the outage')).toHaveCount(0)
 
-  await pawl.apply(flow('end_courier_outage', [step('repair')]))
+  await pawl.apply(flow('example_end_outage', [step('repair')]))
   await page.reload()
   await expect(button(page, 'End the outage')).toHaveCount(1)
-  await button(row(page, 'purchase'), 'End the outage').click()
-  const started = async () => (await pawl.call('Execution.List', { definition: 'end_courier_outage' })).executions
+  await button(row(page, 'example_purchase'), 'End the outage').click()
+  const started = async () => (await pawl.call('Execution.List', { definition: 'example_end_outage' })).executions
   await expect.poll(started).toHaveLength(1)
 })
 

@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"github.com/pawlhq/pawl/fsm/expr"
 	"github.com/pawlhq/pawl/fsm/advice"
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/internal/dispatch"
@@ -183,7 +184,7 @@ func (x *Explainer) breakerText(b *state.Breaker, p *state.Policy) string {
 func (x *Explainer) holdText(ks state.KeyState, p *state.Policy, key string) advice.Text {
 	h, body := p.Hold, advice.To("policy close", p.Name)
 	if h == nil {
-		h, body = ks.Hold, body.With("key", key)
+		h, body = ks.Hold, body.With("key", keyArgument(key))
 	}
 	text := "an operator opened the circuit"
 	if h.By != "" {
@@ -196,4 +197,12 @@ func (x *Explainer) holdText(ks state.KeyState, p *state.Policy, key string) adv
 		return advice.Join(text, ". It closes", x.in(h.Until), ", or earlier with ", body, ".")
 	}
 	return advice.Join(text, ". Close it with ", body, ".")
+}
+
+// keyArgument returns the value of --key for a key. The CLI removes one level of double quotes from that value.
+func keyArgument(key string) string {
+	if key == "" || key[0] == '"' {
+		return string(expr.AppendString(nil, key))
+	}
+	return key
 }

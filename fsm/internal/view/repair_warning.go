@@ -42,15 +42,23 @@ func CancelWarnings(v View, past Past, ids []types.ExecID) ([]string, error) {
 	}
 	warnings := make([]string, len(ids))
 	for i, id := range ids {
-		if e, ok := StateOf(x.view).Find(id); ok && e.ForwardOnly() {
+		switch e, ok := StateOf(x.view).Find(id); {
+		case ok && e.Status == types.Terminated && e.FailedCompensations() > 0:
+			warnings[i] = terminatedWarning(StateOf(x.view), e)
+		case ok && e.ForwardOnly():
 			warnings[i] = cancelObstacle(StateOf(x.view), id, explain.MaxSteps/len(ids))
-		} else if ok && e.Status == types.Terminated && e.FailedCompensations() > 0 {
-			warnings[i] = command.Join("execution ", id.String(), " is already terminated, so cancel does not run its ",
-				state.Plural(e.FailedCompensations(), "remaining compensation", "remaining compensations"),
-				flow.CompensateAdvice(StateOf(x.view), e, "; use `pawl execution compensate`"), flow.EarlierRoundsAdvice(StateOf(x.view), e))
 		}
 	}
 	return warnings, nil
+}
+
+func terminatedWarning(s *state.State, e *state.Execution) string {
+	text := command.Join("execution ", e.ID.String(), " is already terminated, so cancel does not run its ",
+		state.Plural(e.FailedCompensations(), "remaining compensation", "remaining compensations"))
+	if e.ForwardOnly() {
+		return command.Join(text, "; undo the work yourself, which ", state.AdviseWhy(e.ID).Excerpt(), " lists")
+	}
+	return command.Join(text, flow.CompensateAdvice(s, e, "; use `pawl execution compensate`"), flow.EarlierRoundsAdvice(s, e))
 }
 
 // RerunWarning returns the warnings of a rerun as one text, which may be empty. The error is that of past, which may be nil.

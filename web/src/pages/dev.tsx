@@ -89,10 +89,10 @@ function Panel({ members }: { members: Member[] }) {
 }
 
 /** The workflow of cmd/pawl/shop that ends the outage of its courier, and retries the stalled purchases. */
-const endOutage = 'end_courier_outage'
+const endOutage = 'example_end_outage'
 
 export const isCourierOutage = ({ oldest }: StallCount): boolean =>
-  oldest?.definition === 'purchase' && oldest.stalledAt === 'book_courier'
+  oldest?.definition === 'example_purchase' && oldest.stalledAt === 'example_book_courier'
 
 /** It is empty unless the example shop is registered, because the user's own function may have the same names. */
 export function EndOutageButton() {

@@ -35,6 +35,8 @@ func PrintExecution(g *cli.Globals, cmd *cobra.Command, e *apiv1.Execution, reas
 		status += ", canceling"
 	} else if e.Compensating {
 		status += ", compensating"
+	} else if e.Canceled {
+		status += ", canceled"
 	}
 	if e.DelayedUntil != nil {
 		status += ", delayed"

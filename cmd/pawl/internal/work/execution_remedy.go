@@ -45,7 +45,7 @@ func (f remedyFormatter) stalls(ctx context.Context, c *pawl.Client, reasons []*
 		block := f.details(r)
 		if r.Remedy.Retry && len(counted) < maxCountedSteps {
 			counted[query] = true
-			block += f.sharedStall(ctx, c, r.Remedy)
+			block += f.sharedStall(ctx, c, r)
 		}
 		blocks = append(blocks, block)
 	}
@@ -101,7 +101,8 @@ func (f remedyFormatter) advice(words string, list []*apiv1.Advice) (out string)
 
 // sharedStall counts the executions that are stalled at the same step, and names the command that retries them all.
 // It returns "" if there are no others, or if the search fails.
-func (f remedyFormatter) sharedStall(ctx context.Context, c *pawl.Client, m *apiv1.Remedy) string {
+func (f remedyFormatter) sharedStall(ctx context.Context, c *pawl.Client, r *apiv1.WaitReason) string {
+	m := r.Remedy
 	res, err := c.Executions().List(ctx, &apiv1.ListExecutionsRequest{Query: sameStallQuery(m), Limit: 1, Tally: true})
 	if err != nil {
 		return ""
@@ -120,8 +121,15 @@ func (f remedyFormatter) sharedStall(ctx context.Context, c *pawl.Client, m *api
 	if res.StatusesPartial {
 		count = "At least " + count
 	}
-	return f.paragraph(fmt.Sprintf("%s executions of %s are stalled %s. To retry them all, run:", count, m.Definition, place)) +
-		f.command(advice.To("execution retry", "").With("query", sameStallQuery(m)))
+	text, retry := fmt.Sprintf("%s executions of %s are stalled %s.", count, m.Definition, place), f.command(advice.To("execution retry", "").With("query", sameStallQuery(m)))
+	for _, move := range adviceproto.Decode("", r.Advice).Commands {
+		if move.Operation == "execution upgrade" { // A retry alone would run the code of the pinned build again.
+			move.Target = ""
+			return f.paragraph(text+" If they need fixed code, first move them all:") + f.command(move.With("query", sameStallQuery(m))) +
+				f.paragraph("To retry them all, run:") + retry
+		}
+	}
+	return f.paragraph(text+" To retry them all, run:") + retry
 }
 
 func (f remedyFormatter) paragraph(text string) string { return f.wrap(cli.KeepSelection(f.cmd, text)) }

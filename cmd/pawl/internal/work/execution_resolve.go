@@ -47,14 +47,17 @@ A result that is not an object is stored as {"result": VALUE}. A function that
 does not catch an --error compensates and fails. For a compensation, --error
 means that its step is not undone.
 
+Pass the call's id from "why". A reference name selects the call of the current
+round, so a repeated command can decide the next payment. It only gets a warning.
+
 The command is rejected while a worker is running the call.`
 
 func newExecutionResolve(g *cli.Globals) *cobra.Command {
 	req := &apiv1.ResolveCallRequest{}
 	c := &cobra.Command{
 		Use: "resolve ID", Short: "Decide the outcome of a forward-only function's call", Long: resolveHelp,
-		Example: "  pawl execution resolve 3f-05c2-a71 --call charge --result '\"receipt-17\"'\n" +
-			"  pawl execution resolve --key order-1 --call ship --error 'no such address'",
+		Example: "  pawl execution resolve 3f-05c2-a71 --call CALL_ID --result '\"receipt-17\"'\n" +
+			"  pawl execution resolve --key order-1 --call CALL_ID --error 'no such address'",
 		Args: cli.WantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			chosen, err := readResolveFlags(cmd, req)
