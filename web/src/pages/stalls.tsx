@@ -109,7 +109,6 @@ function StallCard({ kind, of: { total, atLeast, stalls }, outage }: StallCardPr
                 <Time of={oldest?.created} />
               </a>
             ),
-            'number',
           ],
           [
             'Error of the oldest',

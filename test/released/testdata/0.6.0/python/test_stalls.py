@@ -62,7 +62,7 @@ def test_a_script_resolves_each_round_by_the_reference_name(address):
 def test_each_attempt_has_its_input_and_its_stack_trace(address):
     """stuck.md: "`why` shows the error, its stack trace, the next attempt and the commands that apply"."""
 
-    @pawl.step(name="ship", retries=2, backoff=0)
+    @pawl.step(name="ship", retries=2)
     def ship(label: str) -> str:
         raise ConnectionError("invoice 1 was not shipped")
 
