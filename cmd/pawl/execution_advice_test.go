@@ -63,6 +63,7 @@ func TestPrintedResolveDoesNotReachTheNextRound(t *testing.T) {
 		t.Fatalf("%q: got %+v, want a refusal of the repeated command", printed, r)
 	}
 
+	d.want(0, "task parked resume --execution $executionId --call charge --dry-run", "warning:", "a later round")
 	d.want(0, "execution resolve $executionId --call charge --result '\"r-2\"'", "warning:", "an earlier round may have used that name")
 	d.until("execution get $executionId", `{"result":"r-2"}`)
 }

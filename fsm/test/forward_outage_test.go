@@ -102,7 +102,13 @@ func TestForwardStallOfAPinnedExecutionNamesTheMove(t *testing.T) {
 	f.operates(&command.UpgradeExecution{Exec: f.id, Build: "shop/2", Confirmation: askFirst})
 	f.tick(480_000)
 	failed.Queue = "shop/2:ship"
-	f.wantSameKey(failed)
+	l := f.wantSameKey(failed)
+
+	f.must(&command.FailTask{Task: l.Task, Lease: l.Lease, CodeMismatch: true, UnusableResult: true}) // A retry skips this call.
+	deploy("shop/3")
+	if got := f.wantStalledStep(false).Advice[0].Line(); got != "pawl execution upgrade "+f.id.String()+" --build shop/3" {
+		t.Fatalf("got %q, want the move to shop/3 first", got)
+	}
 }
 
 func TestCostOfAForwardOnlyStep(t *testing.T) {

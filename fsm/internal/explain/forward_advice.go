@@ -35,7 +35,7 @@ func (x *Explainer) stallDetails(e *state.Execution, t *state.Task, m *Remedy) (
 	case function.IsParkedRepeat(e, t):
 		return advice.Join(text, x.repeatAdvice(e, t, m))
 	}
-	return advice.Join(text, "A retry skips it, because ", function.NeedsPerson(x.S, e, t), ". ", x.decisionAdvice(e, t, m))
+	return advice.Join(text, x.buildOfFix(e), "A retry skips it, because ", function.NeedsPerson(x.S, e, t), ". ", x.decisionAdvice(e, t, m))
 }
 
 // buildOfFix explains how fixed code reaches an execution that is pinned to a build. It is empty for any other.

@@ -182,9 +182,10 @@ func (x *Explainer) breakerText(b *state.Breaker, p *state.Policy) string {
 }
 
 func (x *Explainer) holdText(ks state.KeyState, p *state.Policy, key string) advice.Text {
-	h, body := p.Hold, advice.To("policy close", p.Name)
+	h, body := p.Hold, advice.To("policy close", p.Name).If("no key must stay on hold")
+	caveat := " That also ends the separate holds of single keys, so check those first."
 	if h == nil {
-		h, body = ks.Hold, body.With("key", keyArgument(key))
+		h, body, caveat = ks.Hold, advice.To("policy close", p.Name).With("key", keyArgument(key)), ""
 	}
 	text := "an operator opened the circuit"
 	if h.By != "" {
@@ -194,9 +195,9 @@ func (x *Explainer) holdText(ks state.KeyState, p *state.Policy, key string) adv
 		text = command.Join(text, " (", command.TruncateTo(h.Reason, 100), ")")
 	}
 	if h.Until != 0 {
-		return advice.Join(text, ". It closes", x.in(h.Until), ", or earlier with ", body, ".")
+		return advice.Join(text, ". It closes", x.in(h.Until), ", or earlier with ", body, ".", caveat)
 	}
-	return advice.Join(text, ". Close it with ", body, ".")
+	return advice.Join(text, ". Close it with ", body, ".", caveat)
 }
 
 // keyArgument returns the value of --key for a key. The CLI removes one level of double quotes from that value.

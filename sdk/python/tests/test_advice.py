@@ -17,7 +17,7 @@ def bill(month: int) -> str:
 
 
 @pawl.durable
-def subscription(month: int, last: int) -> str:
+def monthly_plan(month: int, last: int) -> str:
     receipt = bill(month)
     if month < last:
         pawl.continue_with(month + 1, last)
@@ -31,7 +31,7 @@ def stalled_call(sandbox: Sandbox, run: pawl.Execution[str]) -> pawl.Remedy:
 
 
 def test_a_stall_has_its_commands_as_data(shared_sandbox: Sandbox) -> None:
-    run = shared_sandbox.start(subscription, 1, 1)
+    run = shared_sandbox.start(monthly_plan, 1, 1)
     call = stalled_call(shared_sandbox, run).call_id
     (stall,) = (reason for reason in run.why() if reason.kind == "stalled")
     (supply,) = (advice for advice in stall.advice if "result" in advice.arguments)
@@ -44,7 +44,7 @@ def test_a_stall_has_its_commands_as_data(shared_sandbox: Sandbox) -> None:
 
 
 def test_an_error_has_its_commands_as_data(shared_sandbox: Sandbox) -> None:
-    run = shared_sandbox.start(subscription, 1, 1)
+    run = shared_sandbox.start(monthly_plan, 1, 1)
     stalled_call(shared_sandbox, run)
     with pytest.raises(pawl.Conflict) as raised:
         run.restart()
@@ -56,7 +56,7 @@ def test_an_error_has_its_commands_as_data(shared_sandbox: Sandbox) -> None:
 def test_a_call_id_does_not_select_the_call_of_the_next_round(
     shared_sandbox: Sandbox, caplog: pytest.LogCaptureFixture
 ) -> None:
-    run = shared_sandbox.start(subscription, 1, 2)
+    run = shared_sandbox.start(monthly_plan, 1, 2)
     first = stalled_call(shared_sandbox, run)
     run.resolve(first.call_id, result="receipt 1")
     second = stalled_call(shared_sandbox, run)
@@ -73,7 +73,7 @@ def test_a_call_id_does_not_select_the_call_of_the_next_round(
 def test_a_canceled_execution_differs_from_a_terminated_one(
     shared_sandbox: Sandbox, operation: str, canceled: bool
 ) -> None:
-    run = shared_sandbox.start(subscription, 1, 1)
+    run = shared_sandbox.start(monthly_plan, 1, 1)
     stalled_call(shared_sandbox, run)
     getattr(run, operation)()
     eventually(lambda: run.info().status == "TERMINATED")

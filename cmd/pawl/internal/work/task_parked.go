@@ -94,6 +94,16 @@ func parkedQuery(req *apiv1.ResolveParkedRequest) string {
 	return strings.Join(conditions, " AND ")
 }
 
+// warnOfForwardOnlyName warns if a command selects a call of a forward-only execution by a name that can recur.
+func warnOfForwardOnlyName(ctx context.Context, cmd *cobra.Command, c *pawl.Client, req *apiv1.ResolveParkedRequest) {
+	if req.ExecutionId == "" {
+		return
+	}
+	if res, _ := c.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: req.ExecutionId}); res.GetExecution().GetForwardOnly() {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: if you repeat this command, it can select a call of a later round; prefer the commands that `pawl execution why %s` prints\n", req.ExecutionId)
+	}
+}
+
 // newParkedAction adds the flags and the behaviour to a command that has only its help texts.
 func newParkedAction(g *cli.Globals, action apiv1.ResolveParkedRequest_Action, pastTense string, c *cobra.Command) *cobra.Command {
 	req, all := &apiv1.ResolveParkedRequest{Action: action}, false
@@ -106,6 +116,7 @@ func newParkedAction(g *cli.Globals, action apiv1.ResolveParkedRequest_Action, p
 			if err := cli.RequireFeature(ctx, c, true, repairsFeature, "parked"); err != nil {
 				return err
 			}
+			warnOfForwardOnlyName(ctx, cmd, c, req)
 			res, err := c.Tasks().ResolveParked(ctx, req)
 			if err != nil {
 				return err
