@@ -124,5 +124,6 @@ func TestCanceledExecutionDiffersFromATerminatedOne(t *testing.T) {
 			t.Errorf("%s: got canceled %t, want %t", name, got, want)
 		}
 	}
+	d.want(0, "execution get $canceled", "stopped by  a cancellation")
 	d.want(0, "execution cancel $abandoned", "already terminated", "does not run its 1 remaining compensation")
 }

@@ -125,16 +125,26 @@ func TestOnlyATrueTimeoutAllowsARefund(t *testing.T) {
 }
 
 func TestAdviceMustMatchItsRemedy(t *testing.T) {
-	remedy := &apiv1.Remedy{ExecutionId: "root", Call: "book", Actions: []action{giveResult, again}}
-	for text, want := range map[string]string{
-		"Run `pawl execution resolve root --call book --result JSON`, or use `--again`.": "",
-		"Run `pawl execution resolve root --call book` with `--again` or `--new-work`.":  "wrong advice",
-		"Run `pawl execution resolve root --call other --again`.":                        "wrong advice",
-		"Run `pawl execution retry root`.":                                               "wrong advice",
-		"Run `pawl execution restart root`.":                                             "wrong advice",
-		"The call is parked.":                                                            "wrong advice",
+	remedy := &apiv1.Remedy{ExecutionId: "root", Call: "book", CallId: "id", Actions: []action{giveResult, again}}
+	for _, c := range []struct {
+		command string
+		listed  bool // The reason has the command as data too.
+		want    string
+	}{
+		{"pawl execution resolve root --call id --result JSON", true, ""},
+		{"pawl execution resolve root --call id --result JSON", false, "wrong advice"},
+		{"pawl execution resolve root --call book --result JSON", true, "wrong advice"},
+		{"pawl execution resolve root --call id --new-work", true, "wrong advice"},
+		{"pawl execution resolve root --call other --again", true, "wrong advice"},
+		{"pawl execution retry root", true, "wrong advice"},
+		{"pawl execution restart root", true, "wrong advice"},
+		{"pawl execution why root", true, "wrong advice"},
 	} {
-		_, err := newOrder().advised([]*apiv1.WaitReason{{Kind: "stalled", Text: text, Remedy: remedy}})
-		wantRule(t, err, want)
+		reason := &apiv1.WaitReason{Kind: "stalled", Text: "Run `" + c.command + "`.", Remedy: remedy}
+		if c.listed {
+			reason.Advice = []*apiv1.Advice{{Command: c.command, Excerpt: "`" + c.command + "`"}}
+		}
+		_, err := newOrder().advised([]*apiv1.WaitReason{reason})
+		wantRule(t, err, c.want)
 	}
 }

@@ -35,8 +35,6 @@ func PrintExecution(g *cli.Globals, cmd *cobra.Command, e *apiv1.Execution, reas
 		status += ", canceling"
 	} else if e.Compensating {
 		status += ", compensating"
-	} else if e.Canceled {
-		status += ", canceled"
 	}
 	if e.DelayedUntil != nil {
 		status += ", delayed"
@@ -56,12 +54,17 @@ func PrintExecution(g *cli.Globals, cmd *cobra.Command, e *apiv1.Execution, reas
 	if cli.HasFailed(e) { // otherwise the failed attempts were retried or optional
 		failed = strings.Join(e.FailedRefs, ", ")
 	}
+	stoppedBy := ""
+	if e.Canceled {
+		stoppedBy = "a cancellation"
+	}
 	unread := ""
 	if e.UnreadMessageCount > 0 {
 		unread = fmt.Sprintf("%d unread", e.UnreadMessageCount)
 	}
 	cli.PrintFields(out, [][2]string{
-		{"build", e.Build}, {"reason", reason}, {"created", cli.TimeText(e.Created)}, {"begins", cli.TimeText(e.DelayedUntil)}, {"ended", cli.TimeText(e.Ended)}, {"key", e.Key}, {"correlation", e.Correlation},
+		{"build", e.Build}, {"reason", reason}, {"created", cli.TimeText(e.Created)}, {"begins", cli.TimeText(e.DelayedUntil)}, {"ended", cli.TimeText(e.Ended)},
+		{"stopped by", stoppedBy}, {"key", e.Key}, {"correlation", e.Correlation},
 		{"started by", e.StartedBy}, {"parent", e.ParentTaskId}, {"failed", failed}, {"on failure", compensationText(e)}, {"compensates", e.FailedExecutionId},
 		{"target", e.RequestTargetId}, {"not undone", notUndoneText(e)}, {"context", requestContextText(e.Context)},
 		{"entity", calledEntity(e)}, {"policy", limitedBy(e)}, {"replaced by", e.SupersededBy}, {"trace", cmp.Or(e.TraceUrl, e.TraceId)},
