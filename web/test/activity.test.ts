@@ -39,7 +39,7 @@ test('filters stay in the URL, and combine with a search, the status and a bulk 
   await expect(link(page, 'Stalled functions')).toHaveAttribute('href', /definition=booking&period=1h/)
   await page.getByLabel('Select all matches').check()
   await button(page, 'Delete').click()
-  await expect(button(page.getByRole('dialog'), 'Delete 1')).toBeVisible()
+  await expect(button(page.getByRole('dialog'), 'Delete 1 execution')).toBeVisible()
   await page.keyboard.press('Escape')
 
   await page.getByLabel('Started').selectOption('Custom range')

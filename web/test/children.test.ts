@@ -27,7 +27,7 @@ test('the list hides children, but not from searches, links or the count of fail
   await expect(rows).toHaveText([/billing/])
   await page.getByLabel('Select all matches').check()
   await button(page, 'Delete').click()
-  await expect(button(page, 'Delete 1')).toBeVisible()
+  await expect(button(page, 'Delete 1 execution')).toBeVisible()
   const preview = pawl.shell(`${await copiedCommand(page.getByRole('dialog'))} --dry-run -o json`)
   expect([preview.includes(root), preview.includes(grandchild)]).toEqual([true, false])
   await page.keyboard.press('Escape')

@@ -112,7 +112,7 @@ test('a plan that has changed must be confirmed again, also in bulk', async ({ p
   await stopAfter('bill')
   await page.goto(`/executions?query=workflowId=${executionId}`)
   await row(page, 'shipment').getByRole('checkbox').check()
-  await confirmTwice('Include executions', 'Restart 1')
+  await confirmTwice('Include executions', 'Restart 1 execution')
 })
 
 test('parked calls are completed, failed and resumed, and an unknown outcome is listed', async ({ page, pawl }) => {
