@@ -75,7 +75,7 @@ func (c Command) Briefly() Command {
 // Line returns the whole command for a POSIX shell. It is one line, and contains no backtick.
 func (c Command) Line() string {
 	c.Brief = false
-	return c.render()
+	return c.render(strings.HasPrefix(c.Target, "-"))
 }
 
 // Excerpt returns the command as a sentence contains it, in backticks. It omits the namespace if an id selects the
@@ -84,17 +84,17 @@ func (c Command) Excerpt() string {
 	if operation, ok := strings.CutPrefix(c.Operation, "execution "); ok && operation != "list" && operation != "start" {
 		c.Namespace = ""
 	}
-	return "`" + c.render() + "`"
+	return "`" + c.render(false) + "`" // Stored sentences have the target first, even if it looks like a flag.
 }
 
-func (c Command) render() string {
+// render returns the words of the command. With targetLast, the target follows the flags and "--".
+func (c Command) render(targetLast bool) string {
 	words := []string{"pawl"}
 	if c.Namespace != "" {
 		words = append(words, "--namespace", shellWord(c.Namespace))
 	}
 	words = append(words, c.Operation)
-	looksLikeFlag := strings.HasPrefix(c.Target, "-")
-	if c.Target != "" && !c.Brief && !looksLikeFlag {
+	if c.Target != "" && !c.Brief && !targetLast {
 		words = append(words, shellWord(c.Target))
 	}
 	for _, a := range c.Arguments {
@@ -107,7 +107,7 @@ func (c Command) render() string {
 			words = append(words, a.Value)
 		}
 	}
-	if looksLikeFlag && !c.Brief {
+	if targetLast {
 		words = append(words, "--", shellWord(c.Target))
 	}
 	return strings.Join(words, " ")

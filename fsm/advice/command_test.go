@@ -88,3 +88,11 @@ func TestTextMovesOnlyItsCommandsToANamespace(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+// State stores sentences that name a build, and an application's name may start with a hyphen.
+func TestExcerptKeepsItsTargetInPlace(t *testing.T) {
+	c := advice.To("build promote", "-shop/1").WithSwitch("take")
+	if got, want := c.Excerpt(), "`pawl build promote -shop/1 --take`"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
