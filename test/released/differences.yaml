@@ -10,7 +10,7 @@
 # option    For a break: the option that restores the older behaviour, or "None".
 # failures  programs and test: the names that the suite prints.
 #           output: text that the failure must contain.
-#           hangs: the Go test or conformance case never ends, so it runs separately with a short timeout.
+#           hangs: the Go or TypeScript test or the conformance case never ends, so it runs separately with a short timeout.
 
 # Contradictions between 0.3.0 and 0.4.0
 
@@ -416,6 +416,17 @@
     - programs: [0.4.0 sdk/typescript/test/interaction.test.ts]
       test: invalid declarations and call options are refused with a fix
       output: Missing expected exception
+
+- kind: accepted
+  change: >-
+    A starting worker retries for five seconds if a 404 does not identify a Pawl node. An old node still stops it,
+    but the proxy of this test sends only one 404.
+  corrects: One 404 from a restarting proxy stopped the worker, with the false message that the server lacks a feature.
+  failures:
+    - programs: [0.4.0 sdk/typescript/test/features.test.ts, 0.6.0 sdk/typescript/test/features.test.ts]
+      test: an older server refuses new features, and still serves programs that use none
+      output: timed out after 20000ms
+      hangs: true
 
 # Contradictions between 0.5.0 and 0.6.0 in which the behaviour of 0.6.0 stays
 

@@ -74,8 +74,18 @@ func runTypeScript(p *program) []result {
 	if !strings.HasSuffix(base, ".test") {
 		return results
 	}
-	report := filepath.Join(out, "report.xml")
-	return append(results, junitResults(report, r.execute(processCheck, r.dir, node, "--test", "--test-timeout=300000",
-		"--test-reporter=junit", "--test-reporter-destination="+report, "--test-reporter=spec", "--test-reporter-destination=stdout",
-		filepath.Join(out, script)))...)
+	run := func(timeoutMillis, pattern string) []result {
+		report := filepath.Join(out, "report.xml")
+		return junitResults(report, r.execute(processCheck, r.dir, node, "--test", "--test-timeout="+timeoutMillis, "--test-name-pattern="+pattern,
+			"--test-reporter=junit", "--test-reporter-destination="+report, "--test-reporter=spec", "--test-reporter-destination=stdout",
+			filepath.Join(out, script)))
+	}
+	// A timeout ends the whole process, so each test that hangs runs separately, and the failure of the process is its own.
+	hanging := p.hangingTests()
+	for _, test := range hanging {
+		for _, own := range run("20000", anyOf(test)) {
+			results = append(results, result{test, own.failed, own.output})
+		}
+	}
+	return append(results, run("300000", "^(?!"+anyOf(hanging...)+")")...)
 }
