@@ -158,7 +158,7 @@ func TestExampleFailsIsRepairedAndGoesOnAfterARestart(t *testing.T) {
 	if out := s.want(0, "policy", "list").out; !strings.Contains(out, "concurrency 7") {
 		t.Errorf("the policy that was edited: got %s", out)
 	}
-	if out := s.want(0, "retention", "list").out; strings.Count(out, "example_") != 5 {
+	if out := s.want(0, "retention", "list").out; strings.Count(out, "example_") != 7 {
 		t.Errorf("rules: got %s, want one for each definition", out)
 	}
 	s.want(0, "execution", "retry", failed.Id)
