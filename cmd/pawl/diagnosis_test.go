@@ -17,7 +17,7 @@ func TestTopListsStalledExecutionsByFunction(t *testing.T) {
 	}
 	d.stall("delivery", "a")
 	d.stall("payout", "b", "c")
-	table := regexp.MustCompile(`STALLED +EXECUTIONS +REASON\npayout +2 .*the bank is down.*\ndelivery +1 .*a typo`)
+	table := regexp.MustCompile(`STALLED +AT +EXECUTIONS +REASON\npayout +\w+ +2 .*the bank is down.*\ndelivery +\S+ +1 .*a typo`)
 	if out := d.want(0, "top").out; !table.MatchString(out) {
 		t.Errorf("got %s, want %s", out, table)
 	}

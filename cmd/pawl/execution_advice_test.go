@@ -105,6 +105,24 @@ func TestPrintedCommandReleasesOnlyItsOwnTenant(t *testing.T) {
 	}
 }
 
+func TestAdviceForAHoldOfAllKeysKeepsTheHoldsOfSingleKeys(t *testing.T) {
+	d := newDesk(t)
+	d.applySMS("ann")
+	d.want(0, "policy open customers --key ann --reason fraud")
+	d.want(0, "policy open customers --for 1h --reason freeze")
+	const release = "policy close customers --keep-keys"
+	d.want(0, "execution why $executionId", "freeze", "pawl "+release)
+	if r := inProcess(t.Context(), "doctor"); !strings.Contains(r.out, "pawl "+release) {
+		t.Errorf("got %+v, want the fix %q", r, release)
+	}
+	d.want(0, "policy close customers --dry-run", "including any key with its own hold")
+	d.want(cli.ExitUsage, release+" --key ann", "cannot be combined")
+	d.want(0, release, "except for keys with their own hold")
+	d.want(0, "execution why $executionId", "fraud")
+	d.want(0, "policy close customers") // Released scripts end all holds this way.
+	d.lacks("execution why $executionId", "fraud")
+}
+
 func TestRejectionCarriesItsAdvice(t *testing.T) {
 	d := newForwardDesk(t)
 	d.stall("payout", "a")

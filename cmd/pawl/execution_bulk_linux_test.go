@@ -52,3 +52,10 @@ func TestTerminalAsksOnceAboutAllPages(t *testing.T) {
 		t.Errorf("got %d restarted executions, want %d", got, overOnePage)
 	}
 }
+
+func TestRepeatedCancelAsksOnATerminal(t *testing.T) {
+	d := newDesk(t)
+	refunds := d.cancelSubscription()
+	d.inTerminal(t, 0, cancelSubscriptions, "\n", "cancel such functions again?")
+	d.wantRefund(refunds)
+}

@@ -3,10 +3,13 @@ package main
 import (
 	"context"
 	"errors"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/pawlhq/pawl/cmd/pawl/internal/operate"
+	"github.com/pawlhq/pawl/internal/testwait"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
@@ -47,6 +50,11 @@ func TestHangingProviderLeavesSlotsToOtherFunctions(t *testing.T) {
 	if n := len(hanging); n > 0 {
 		t.Fatalf("stalled retries occupy %d of 4 slots, want 3", 3+n)
 	}
+
+	const reserved = `keep their last free slots for calls that are not stalled. "charge" occupies 3 slots`
+	testwait.Until(t, "an explanation of a waiting retry", func() bool {
+		return slices.ContainsFunc([]string{"$a", "$b", "$c", "$d", "$e"}, func(id string) bool { return strings.Contains(d.want(0, "execution why "+id).out, reserved) })
+	})
 
 	d.document("execution start checkout --key f") // Its first attempt takes the last slot.
 	<-hanging

@@ -36,6 +36,7 @@ type Bulk struct {
 	Steps               []string // BulkRetry
 	Build               string   // of each repair
 	Drain               bool     // BulkUpgrade
+	Once                bool     // BulkCancel
 }
 
 // BulkVerb is what Bulk does. Numbers are stored.
@@ -87,7 +88,7 @@ func (c *Bulk) CommandFor(id types.ExecID) Body {
 	case BulkDecide:
 		return &Decide{Exec: id}
 	case BulkCancel:
-		return &CancelExecution{Exec: id, Reason: c.Reason}
+		return &CancelExecution{Exec: id, Reason: c.Reason, Once: c.Once}
 	case BulkUpgrade:
 		return &UpgradeExecution{Exec: id, Version: c.Version, Drain: c.Drain, Output: c.Output, Input: c.Input, Build: c.Build, Confirmation: c.confirmationOf(id)}
 	}
@@ -95,6 +96,9 @@ func (c *Bulk) CommandFor(id types.ExecID) Body {
 }
 
 func (c *Bulk) feature() *Feature {
+	if c.Once {
+		return featureCancelOnce
+	}
 	if c.RequireConfirmation || c.Build != "" || c.Drain || len(c.Confirmed)+len(c.Steps) > 0 {
 		return FeatureRepairs
 	}
@@ -142,12 +146,15 @@ func (c *Bulk) fields(f *store.Codec) {
 	store.Each(f, 109, &c.Steps, store.Str)
 	store.Str(f, 170, &c.Build)
 	f.Flag(171, &c.Drain)
+	f.Flag(172, &c.Once)
 }
 
 func (c *Bulk) validate() *Rejection {
 	switch {
 	case c.Verb < BulkPause || c.Verb >= BulkEnd:
 		return BadField("verb", "is not known")
+	case c.Once && c.Verb != BulkCancel:
+		return BadField("once", "is allowed only for CANCEL")
 	case len(c.IDs) == 0:
 		return BadField("ids", "must not be empty")
 	case len(c.IDs) > MaxBulk:

@@ -29,9 +29,14 @@ type CancelExecution struct {
 	Force bool
 	// Tool names the definition if an MCP client cancels its own call. Such a cancellation is never delivered twice.
 	Tool string
+	// Once makes the command do nothing if the execution was already canceled.
+	Once bool
 }
 
 func (c *CancelExecution) feature() *Feature {
+	if c.Once {
+		return featureCancelOnce
+	}
 	if c.Tool != "" {
 		return FeatureTools
 	}
@@ -43,6 +48,7 @@ func (c *CancelExecution) fields(f *store.Codec) {
 	store.Str(f, 2, &c.Reason)
 	f.Flag(3, &c.Force)
 	store.Str(f, 90, &c.Tool)
+	f.Flag(91, &c.Once)
 }
 
 func (c *CancelExecution) validate() *Rejection {

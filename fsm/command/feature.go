@@ -131,3 +131,8 @@ const Namespaces = Version19
 var FeatureNamespaces = &Feature{Namespaces, "namespaces are unavailable until all nodes are upgraded"}
 
 var featureBlockedWorkers = &Feature{ReturnsRestartPollTimeouts, "blocked workers are recorded only after all nodes are upgraded"}
+
+var featureCancelOnce = &Feature{Version20, "once is unavailable until all nodes are upgraded"}
+
+// FeatureKeepKeys covers HoldKey.KeepKeys.
+var FeatureKeepKeys = &Feature{Version20, "keep_keys is unavailable until all nodes are upgraded"}

@@ -85,8 +85,10 @@ type HoldKey struct {
 	// AllKeys applies the command to the whole policy, including the keys that appear later.
 	AllKeys bool
 	Release bool
-	Millis  types.Millis // the duration of the hold; 0 lasts until it is released
-	Reason  string
+	// KeepKeys makes the release of all keys end only their common hold. The state of each key stays.
+	KeepKeys bool
+	Millis   types.Millis // the duration of the hold; 0 lasts until it is released
+	Reason   string
 }
 
 func (c *HoldKey) auditAction() string {
@@ -110,12 +112,22 @@ func (c *HoldKey) fields(f *store.Codec) {
 	f.Flag(4, &c.Release)
 	store.Signed(f, 5, &c.Millis)
 	store.Str(f, 6, &c.Reason)
+	f.Flag(7, &c.KeepKeys)
+}
+
+func (c *HoldKey) feature() *Feature {
+	if c.KeepKeys {
+		return FeatureKeepKeys
+	}
+	return FeaturePolicies
 }
 
 func (c *HoldKey) validate() *Rejection {
 	switch {
 	case c.AllKeys && c.Key != "":
 		return BadField("key", "must be empty when all keys are selected")
+	case c.KeepKeys && !(c.AllKeys && c.Release):
+		return BadField("keep_keys", "cannot be combined with a key")
 	case len(c.Key) > MaxName:
 		return BadField("key", "has more than ", Itoa(MaxName), " bytes; use the hashed form that the list of keys shows")
 	case c.Millis < 0 || c.Millis > MaxHold:

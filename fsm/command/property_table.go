@@ -86,7 +86,7 @@ var Table = [...]Declaration{
 	89: {empty[AppendChunks], InNamespace, FeatureStreams, urgent, AddsToWork, workerTasks, Masked, notAudited},
 	90: {empty[PutPolicy], InNamespace, FeatureByFields, urgent, AddsMetadata, NoTasks, NotMasked, Audit{OfRevision, "policy.put"}},
 	91: {empty[DeletePolicy], InNamespace, FeaturePolicies, urgent, NoGrowth, NoTasks, NotMasked, Audit{OfRevision, "policy.delete"}},
-	92: {empty[HoldKey], InNamespace, FeaturePolicies, urgent, AddsMetadata, NoTasks, NotMasked, Audit{OfRegistry, ActionByFields}},
+	92: {empty[HoldKey], InNamespace, FeatureByFields, urgent, AddsMetadata, NoTasks, NotMasked, Audit{OfRegistry, ActionByFields}},
 	93: {empty[SetClusterSize], InCluster, FeatureResize, urgent, NoGrowth, NoTasks, NotMasked, notAudited},
 	94: {empty[SetTracing], InCluster, FeatureTracing, urgent, NoGrowth, NoTasks, NotMasked, notAudited},
 	95: {empty[MarkSpansSent], InCluster, FeatureTracing, urgent, NoGrowth, NoTasks, NotMasked, notAudited},

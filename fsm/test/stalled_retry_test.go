@@ -52,6 +52,20 @@ func TestOfferCanSkipTheRetriesOfStalledCalls(t *testing.T) {
 	}
 }
 
+func TestRetryOfAParkedCallYieldsLikeAStalledOne(t *testing.T) {
+	f := newDurableRun(t)
+	f.taskType(`{"name":"ship","retryCount":1}`)
+	f.makes(localStep("ship"))
+	f.keepsFailing("ship", 2)
+	f.retries()
+	if l := f.leaseSkippingStalled("ship"); l.Lease != 0 {
+		t.Fatalf("got a lease of %s, want none in the reserved slots", l.Task)
+	}
+	if l := f.mustPoll("ship"); !l.Stalled {
+		t.Fatal("got an ordinary lease, want one that counts as a stalled retry")
+	}
+}
+
 func TestStalledRetryHasNoHeadStart(t *testing.T) {
 	stalled := newDurableRun(t)
 	stalled.stallsAt("ship")

@@ -6,6 +6,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/pawlhq/pawl/fsm/advice"
 	"github.com/pawlhq/pawl/internal/apistub"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
@@ -25,7 +26,11 @@ func (r *Report) policies(ctx context.Context, n *node) {
 			waiting = count(int(p.Usage.GetWaiting()), "execution")
 		}
 		if open := int(p.Usage.GetOpenBreakers()); p.Hold != nil {
-			r.add(Warning, "", fmt.Sprintf("policy %s is on hold with %s waiting", p.Name, waiting), "pawl policy close "+p.Name)
+			fix := advice.To("policy close", p.Name)
+			if p.Key != "" {
+				fix = fix.WithSwitch("keep-keys")
+			}
+			r.add(Warning, "", fmt.Sprintf("policy %s is on hold with %s waiting", p.Name, waiting), fix.Line())
 		} else if open > 0 {
 			r.add(Warning, "", fmt.Sprintf("policy %s has %s and %s waiting", p.Name, count(open, "open circuit breaker"), waiting), "pawl policy keys "+p.Name)
 		}

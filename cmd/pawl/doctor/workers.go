@@ -50,7 +50,7 @@ func (r *Report) unservedQueue(q *apiv1.Queue, since time.Duration, workers []*a
 		if slices.Contains(w.BlockedQueues, q.Name) {
 			return
 		}
-		if slices.Contains(w.Queues, q.Name) && w.Free == 0 && w.BusiestStepSlots > fullest.GetBusiestStepSlots() {
+		if slices.Contains(w.Queues, q.Name) && isNearlyFull(w) && w.BusiestStepSlots > fullest.GetBusiestStepSlots() {
 			fullest = w
 		}
 	}
@@ -77,12 +77,19 @@ func (r *Report) fullWorkers(queues []*apiv1.Queue, workers []*apiv1.Worker) {
 	}
 }
 
+// isNearlyFull reports whether a worker has only the quarter of its slots left that the retries of stalled calls may not use.
+func isNearlyFull(w *apiv1.Worker) bool { return 3*w.Free <= w.Leased }
+
 func describeFullWorker(w *apiv1.Worker) string {
-	return fmt.Sprintf("worker %q has no free slot, and %q occupies %s", w.Name, w.BusiestStep, count(int(w.BusiestStepSlots), "slot"))
+	lacks := "free slot"
+	if w.Free > 0 {
+		lacks = "free slot for the retries of stalled calls"
+	}
+	return fmt.Sprintf("worker %q has no %s, and %q occupies %s", w.Name, lacks, w.BusiestStep, count(int(w.BusiestStepSlots), "slot"))
 }
 
 func fullWorkerFix(w *apiv1.Worker) string {
-	return fmt.Sprintf("if this lasts, add workers, or limit %q with a policy: docs/policies.md", w.BusiestStep)
+	return fmt.Sprintf("if %q hangs, give it a timeout, and restart the worker; if it is slow, add workers, or limit it with a policy: docs/policies.md", w.BusiestStep)
 }
 
 // stuckWorker names a worker that is blocked, or whose steps have outlived their leases. Either one alone is only advice,

@@ -20,7 +20,7 @@ const postpone types.Millis = 1000
 func enterLane(s *state.State, q *state.Queue, t *state.Task) {
 	q.Ready++
 	t.Lane = 0
-	caller, stalled := requiredCaller(s, t, q), isStalledRetry(s, t)
+	caller, stalled := requiredCaller(s, t, q), IsStalledRetry(s, t)
 	needsLane := t.Limits() != "" || caller != 0 || stalled
 	if !q.Shared && !needsLane {
 		return

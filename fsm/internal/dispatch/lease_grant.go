@@ -36,7 +36,7 @@ func grant(s *state.State, e *state.Execution, t *state.Task, o command.Offer) {
 		ResponseMillis: silence, Hints: hints, Index: s.Index, Wants: tt.RuntimeMetadata,
 		Schema: registry.EnforcedSchema(s, tt.InputSchema), Replay: e.IsFunctionTask(t) && (NeedsReplay(s, e) || e.Function.MustReadRules()),
 		Rules:          leasedRules(e, t),
-		CompensatedKey: compensatedKey(s, e, t), Inline: s.IsInlineStep(e, t), Stalled: isStalledRetry(s, t),
+		CompensatedKey: compensatedKey(s, e, t), Inline: s.IsInlineStep(e, t), Stalled: IsStalledRetry(s, t),
 		Step: n.Type == def.StepType, Key: IdempotencyKey(s, t), Context: stream.LeaseContext(s, e, t),
 		ValueSeed: ValueSeed(s, e, t), Checkpoint: t.Progress().Checkpoint.Given(), RequestContext: e.RequestContext(),
 	})

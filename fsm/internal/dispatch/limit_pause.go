@@ -12,6 +12,9 @@ import (
 // HoldKey blocks or releases one key of a policy, or all its keys. A release also resets the circuit breaker and ends a
 // Retry-After pause.
 func HoldKey(s *state.State, c *command.HoldKey) (command.Result, *command.Rejection) {
+	if c.KeepKeys && !s.Since(command.FeatureKeepKeys.Since) {
+		return command.Result{}, command.FeatureKeepKeys.Unavailable()
+	}
 	p, rej := findPolicy(s, c.Policy)
 	if rej != nil {
 		return command.Result{}, rej
@@ -27,6 +30,9 @@ func HoldKey(s *state.State, c *command.HoldKey) (command.Result, *command.Rejec
 	switch keyed := p.Parsed.Key != nil; {
 	case !keyed && c.Key != "":
 		return command.Result{}, command.BadField("key", "policy ", command.Quote(p.Name), " has no key; omit it")
+	case c.KeepKeys:
+		s.Due.Drop(p.Due)
+		FirePolicy(s, p.Name)
 	case !keyed || c.AllKeys:
 		holdPolicy(s, s.Policies.Mut(p), hold)
 	case c.Release && p.Hold.Active(s.Now) != nil:
@@ -68,7 +74,7 @@ func holdPolicy(s *state.State, p *state.Policy, hold *state.Hold) {
 	wakePolicy(s, p.Parsed)
 }
 
-// FirePolicy ends the hold of a policy at its time.
+// FirePolicy ends the hold of a policy, and keeps the state of its keys.
 func FirePolicy(s *state.State, name string) {
 	p := s.Policies.Mut(PolicyNamed(s, name))
 	p.Hold, p.Due, p.ReleasedAt = nil, state.DueKey{}, s.Now

@@ -39,7 +39,7 @@ func Turn(s *state.State, t *state.Task) types.Millis {
 	switch {
 	case t.Job != state.JobNone:
 		return jobTurn(s, e, t)
-	case e.Begun == 0, isStalledRetry(s, t), t.Polls > 0 && t.Callback == 0 && !t.Suspended:
+	case e.Begun == 0, IsStalledRetry(s, t), t.Polls > 0 && t.Callback == 0 && !t.Suspended:
 		return t.Ready
 	}
 	back := max(0, t.Ready-e.Begun-keepsTurn)

@@ -25,9 +25,10 @@ func isForwardRetry(s *state.State, t *state.Task) bool {
 	return e.ForwardOnly() && e.IsCall(t)
 }
 
-// isStalledRetry reports whether t repeats a stalled call of a forward-only function.
-func isStalledRetry(s *state.State, t *state.Task) bool {
-	return t.Stalls() > 0 && s.Since(stalledRetriesYield) && isForwardRetry(s, t)
+// IsStalledRetry reports whether t repeats a call of a forward-only function that is stalled, or that was parked. An
+// operator may retry parked calls before their provider has recovered.
+func IsStalledRetry(s *state.State, t *state.Task) bool {
+	return isForwardRetry(s, t) && s.Since(stalledRetriesYield) && (t.Stalls() > 0 || s.CallOf(t).Call.ResumedRetry != 0)
 }
 
 // StalledRetryJitter returns the milliseconds to add to the delay, in seconds, of the next attempt t of a stalled call.

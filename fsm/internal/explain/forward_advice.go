@@ -106,13 +106,17 @@ const givenUp = "you give it up"
 
 // errorAdvice returns the sentence that offers to fail a parked call, or the reason why the operator must wait.
 func (x *Explainer) errorAdvice(e *state.Execution, t *state.Task, m *Remedy, condition string) advice.Text {
+	consequence := " The code then receives the error. Unless it handles that, the function fails and compensates."
+	if e.IsCompensation(t) {
+		consequence = " The work that it should undo then remains."
+	}
 	switch until := function.RunningUntil(x.S, e, t); {
 	case until != 0:
 		return advice.Join(" A worker may still be running its work. You can give it a result or an error when that lease expires", x.in(until), ".")
 	case condition == givenUp:
-		return advice.Join(" To give it up, run ", command.ResolveError.Advice(m.CallID).If(condition), ".")
+		return advice.Join(" To give it up, run ", command.ResolveError.Advice(m.CallID).If(condition), ".", consequence)
 	}
-	return m.offer(condition, command.ResolveError)
+	return advice.Join(m.offer(condition, command.ResolveError), consequence)
 }
 
 // decisionAdvice explains a parked call whose repetition needs a person.

@@ -182,10 +182,15 @@ func (x *Explainer) breakerText(b *state.Breaker, p *state.Policy) string {
 }
 
 func (x *Explainer) holdText(ks state.KeyState, p *state.Policy, key string) advice.Text {
-	h, body := p.Hold, advice.To("policy close", p.Name).If("no key must stay on hold")
-	caveat := " That also ends the separate holds of single keys, so check those first."
-	if h == nil {
-		h, body, caveat = ks.Hold, advice.To("policy close", p.Name).With("key", keyArgument(key)), ""
+	h, body, caveat := p.Hold, advice.To("policy close", p.Name), ""
+	switch {
+	case h == nil:
+		h, body = ks.Hold, body.With("key", keyArgument(key))
+	case p.Parsed.Key == nil:
+	case x.S.Since(command.FeatureKeepKeys.Since):
+		body = body.WithSwitch("keep-keys")
+	default:
+		body, caveat = body.If("no key must stay on hold"), " That also ends the separate holds of single keys, so check those first."
 	}
 	text := "an operator opened the circuit"
 	if h.By != "" {

@@ -44,6 +44,7 @@ func (x *Explainer) ready(t *state.Task) {
 
 // addQueued adds a reason for a task that waits for a worker, with the caller of an own step.
 func (x *Explainer) addQueued(q *state.Queue, t *state.Task, r Reason) {
+	r.StalledRetry = dispatch.IsStalledRetry(x.S, t)
 	if r.Caller = q.LaneCaller(t); r.Caller != 0 {
 		r.Function = x.S.PlanOf(x.S.ExecOf(t)).Name
 	}

@@ -35,6 +35,8 @@ type Reason struct {
 	// Caller and Function identify the function whose workers must run a queued own step.
 	Caller   command.CallerID
 	Function string
+	// StalledRetry means that the queued task may not use the last quarter of a worker's slots.
+	StalledRetry bool
 	// Remedy is set for a stall or an unknown outcome of a forward-only execution.
 	Remedy *Remedy
 	// Location is the source line that has made the waiting call, if the SDK has reported it.

@@ -35,7 +35,7 @@ func CancelExecution(s *state.State, c *command.CancelExecution) (command.Result
 		return command.Result{}, state.NoExecution(c.Exec)
 	case c.Tool != "" && (e.Status.Terminal() || e.Canceling()):
 		return command.Result{Exec: e.ID, Repeated: true}, nil
-	case e.Status == types.Terminated, !e.Status.Terminal() && e.Canceling() && !c.Force && !acceptsRepeatedCancel(e):
+	case e.Status == types.Terminated, !e.Status.Terminal() && e.Canceling() && !c.Force && (c.Once || !acceptsRepeatedCancel(e)):
 		return command.Result{Exec: e.ID, Repeated: true}, nil
 	case e.Status.Terminal():
 		return command.Result{}, command.Reject(command.Conflict, "cannot cancel execution ", e.ID.String(), ": it is ", e.Status.String())

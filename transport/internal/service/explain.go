@@ -154,16 +154,18 @@ func describeBlockedWorker(all []node.Worker, r *fsm.Reason) (text string) {
 }
 
 // describeFullWorkers names the step that occupies the most slots of a queue's workers. It returns "" unless the queue
-// has workers with a stream, and none of them has a free slot.
+// has workers with a stream, and none of them has a free slot that the task may use.
 func describeFullWorkers(all []node.Worker, loads func() map[string]fsm.WorkerLoad, r *fsm.Reason) string {
-	name, load := "", fsm.WorkerLoad{}
+	name, load, problem := "", fsm.WorkerLoad{}, "have no free slot"
 	for _, w := range all {
 		switch {
 		case !slices.Contains(w.Queues, r.Queue), !w.MayRun(r.Caller), w.Silent > 0:
-		case w.Free > 0, w.Polls:
+		case w.Polls, w.Free > 0 && (!r.StalledRetry || w.Free > loads()[w.Name].Tasks):
 			return ""
 		case loads()[w.Name].Tasks > load.Tasks:
-			name, load = w.Name, loads()[w.Name]
+			if name, load = w.Name, loads()[w.Name]; w.Free > 0 {
+				problem = "keep their last free slots for calls that are not stalled"
+			}
 		}
 	}
 	if name == "" {
@@ -173,8 +175,8 @@ func describeFullWorkers(all []node.Worker, loads func() map[string]fsm.WorkerLo
 	if load.Tasks == 1 {
 		slots = "1 slot"
 	}
-	return fmt.Sprintf("The workers of %q have no free slot. %q occupies %s of worker %q. Add workers, or limit that step with a policy: docs/policies.md.",
-		r.Queue, load.Step, slots, name)
+	return fmt.Sprintf("The workers of %q %s. %q occupies %s of worker %q. If that step hangs, give it a timeout, and restart the worker. "+
+		"Otherwise add workers, or limit the step with a policy: docs/policies.md.", r.Queue, problem, load.Step, slots, name)
 }
 
 // describeMissingProgram explains why the workers of a queue do not receive an own step. It returns "" if one of them

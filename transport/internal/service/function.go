@@ -89,6 +89,8 @@ var optionalFeatures = map[string]fsm.Version{
 	"forward_only":           fsm.ForwardOnly,
 	"message_order":          fsm.Version19,
 	"rerun_all_later":        fsm.RerunsCanRepeatAllLater,
+	"cancel_once":            fsm.Version20,
+	"keep_keys":              fsm.Version20,
 }
 
 // Features returns the optional features that all nodes support.

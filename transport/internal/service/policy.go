@@ -74,7 +74,7 @@ func (p *policies) Open(ctx context.Context, req *apiv1.OpenPolicyRequest) (*api
 // Close ends a hold, and resets the circuit breaker.
 func (p *policies) Close(ctx context.Context, req *apiv1.ClosePolicyRequest) (*apiv1.ClosePolicyResponse, error) {
 	at, err := changed(ctx, p.node, req.RequestId, &fsm.HoldKey{
-		Policy: req.Name, Key: req.GetKey(), AllKeys: req.Key == nil, Release: true, Reason: req.Reason,
+		Policy: req.Name, Key: req.GetKey(), AllKeys: req.Key == nil, Release: true, KeepKeys: req.KeepKeys, Reason: req.Reason,
 	})
 	return &apiv1.ClosePolicyResponse{Position: at}, err
 }

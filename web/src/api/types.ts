@@ -424,7 +424,7 @@ export interface DeleteExecutionRequest { executionId?: string; force?: boolean;
 export interface DeleteExecutionResponse { position?: string; }
 export interface DeleteExecutionTreeRequest { executionId?: string; force?: boolean; dryRun?: boolean; requestId?: string; }
 export interface DeleteExecutionTreeResponse { deleted?: number; executionIds?: string[]; position?: string; }
-export interface BulkExecutionsRequest { verb?: BulkExecutionsRequestVerb; executionIds?: string[]; reason?: string; triggerFailureWorkflow?: boolean; latest?: boolean; resumeSubworkflows?: boolean; force?: boolean; ref?: string; input?: string; output?: string; append?: boolean; correlation?: string; requestId?: string; version?: number; dryRun?: boolean; retriesOnly?: boolean; taskType?: string; confirm?: Record<string, string>; requireConfirmation?: boolean; steps?: string[]; build?: string; drain?: boolean; }
+export interface BulkExecutionsRequest { verb?: BulkExecutionsRequestVerb; executionIds?: string[]; reason?: string; triggerFailureWorkflow?: boolean; latest?: boolean; resumeSubworkflows?: boolean; force?: boolean; ref?: string; input?: string; output?: string; append?: boolean; correlation?: string; requestId?: string; version?: number; dryRun?: boolean; retriesOnly?: boolean; taskType?: string; confirm?: Record<string, string>; requireConfirmation?: boolean; steps?: string[]; build?: string; drain?: boolean; once?: boolean; }
 export type BulkExecutionsRequestVerb = 'VERB_UNSPECIFIED' | 'PAUSE' | 'RESUME' | 'RESTART' | 'RETRY' | 'TERMINATE' | 'DELETE' | 'TERMINATE_DELETE' | 'RERUN' | 'SKIP' | 'JUMP' | 'SET_VARIABLES' | 'RESET_CALLBACKS' | 'DECIDE' | 'UPGRADE' | 'CANCEL'
 export interface BulkExecutionsResponse { results?: BulkResult[]; position?: string; }
 export interface BulkResult { executionId?: string; error?: ErrorDetail; warning?: string; plan?: RepairPlan; skippedCalls?: boolean; }
@@ -463,7 +463,7 @@ export interface ListPolicyKeysRequest { name?: string; key?: string; limit?: nu
 export interface ListPolicyKeysResponse { keys?: PolicyKey[]; more?: boolean; position?: string; }
 export interface OpenPolicyRequest { name?: string; key?: string; holdMillis?: string; reason?: string; requestId?: string; }
 export interface OpenPolicyResponse { position?: string; }
-export interface ClosePolicyRequest { name?: string; key?: string; reason?: string; requestId?: string; }
+export interface ClosePolicyRequest { name?: string; key?: string; reason?: string; requestId?: string; keepKeys?: boolean; }
 export interface ClosePolicyResponse { position?: string; }
 export type DefinitionKind = 'DEFINITION_KIND_UNSPECIFIED' | 'WORKFLOW' | 'TASK_TYPE' | 'POLICY'
 export interface Definition { name?: string; version?: number; created?: string; updated?: string; source?: string; toolName?: string; toolProblem?: string; }

@@ -1,6 +1,6 @@
 // The keys of a policy, and the actions that open and close their circuits.
 import { go, here, useParams } from '../address'
-import { call } from '../api/call'
+import { call, requireFeature } from '../api/call'
 import { useCall, useSettled } from '../api/live'
 import type { Policy, PolicyHold, PolicyKey } from '../api/types'
 import { count, duration, millis, plural, relative } from '../format'
@@ -155,7 +155,7 @@ const subjectOf = ({ name }: Policy, key?: string): string =>
   key === undefined ? `of ${name}` : `of ${key || 'the empty key'} in ${name}`
 
 /** Returns the CLI command. The CLI needs a JSON string for a key that is blank or starts with a quote. */
-const holdCommand = (operation: string, { name }: Policy, key: string | undefined, flags: Record<string, string>) =>
+const holdCommand = (operation: string, { name }: Policy, key: string | undefined, flags: object) =>
   command(`policy ${operation}`, [name], { key: key?.match(/^("|\s*$)/) ? JSON.stringify(key) : key, ...flags })
 
 const durations = { '': 'Until it is closed', '5m': '5 minutes', '30m': '30 minutes', '2h': '2 hours', '24h': '1 day' }
@@ -185,15 +185,21 @@ export function openAction(policy: Policy, key?: string): Action {
   }
 }
 
-/** Releases one key, or all keys if key is undefined. */
+/** Releases one key, or all keys if key is undefined. The end of a hold of all keys keeps the holds of single keys. */
 export function closeAction(policy: Policy, key?: string): Action {
+  const keepKeys = key === undefined && !!policy.key && !!policy.hold
   return {
     label: 'Close circuit',
     subject: subjectOf(policy, key),
     operation: 'Policy.Close',
-    says: `This ends the manual hold and the Retry-After pause${key === undefined && policy.key ? ' of every key' : ''}, and resets the circuit breaker. Waiting work continues within the other limits.`,
+    says: keepKeys
+      ? 'This ends the hold of all keys. A key with its own hold or an open breaker keeps waiting.'
+      : `This ends the manual hold and the Retry-After pause${key === undefined && policy.key ? ' of every key' : ''}, and resets the circuit breaker. Waiting work continues within the other limits.`,
     fields: { reason: { label: 'Reason' } },
-    command: ({ reason }) => holdCommand('close', policy, key, { reason }),
-    run: ({ reason }, requestId) => call('Policy.Close', { name: policy.name, key, reason, requestId }),
+    command: ({ reason }) => holdCommand('close', policy, key, { reason, 'keep-keys': keepKeys }),
+    run: async ({ reason }, requestId) => {
+      if (keepKeys) await requireFeature('keep_keys', 'Keep the holds of single keys')
+      return call('Policy.Close', { name: policy.name, key, reason, requestId, keepKeys })
+    },
   }
 }

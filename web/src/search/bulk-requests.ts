@@ -1,6 +1,6 @@
 // Sends the requests of a bulk action, one page at a time. The cursor of a search is a start time and an ID, so changes
 // to earlier pages neither skip nor repeat an execution.
-import { call } from '../api/call'
+import { call, hasFeature } from '../api/call'
 import { CallError } from '../api/request'
 import type { BulkExecutionsRequest, BulkResult, Execution, ListExecutionsRequest } from '../api/types'
 import { millis } from '../format'
@@ -63,6 +63,8 @@ async function send(batch: Item[], request: BulkExecutionsRequest): Promise<Item
   if (!batch.length) return []
   const { results = [] } = await call('Execution.Bulk', {
     ...request,
+    // A second request would interrupt the clean-up of a function that has caught the first one.
+    once: request.verb === 'CANCEL' && (await hasFeature('cancel_once')),
     executionIds: idsOf(batch),
     confirm: Object.fromEntries(batch.filter(needsConfirmation).map((r) => [r.executionId!, r.plan!.digest!])),
   })

@@ -32,7 +32,7 @@ interface BulkProps {
 }
 
 function effectOf(verb: BulkVerb, hasClassic: boolean, hasForward: boolean): string {
-  if (verb === 'Cancel') return cancelEffect
+  if (verb === 'Cancel') return `${cancelEffect} An execution that is already canceled gets no second request.`
   if (verb === 'Delete' && hasForward) return `${plainVerbs.Delete} ${reusedKeyEffect}`
   if (verb === 'Terminate') return `${plainVerbs.Terminate} Compensations do not run.`
   if (verb !== 'Retry') return plainVerbs[verb]
@@ -137,6 +137,7 @@ function Part(props: BulkProps & { from: Bookmark; onNext: (from: Bookmark) => v
   const chosen = includeRisky ? accepted : safe
   const query = chosen.length === accepted.length ? preview.data?.query : ''
   const request = { verb, build, reason, requestId, requireConfirmation: chosen.some(({ plan }) => plan) }
+  const flags = { query, build, reason, once: label === 'Cancel' }
   const compensated = risky.filter(otherWarning).length
   return (
     <Form onSubmit={() => start(new Run(chosen, request))}>
@@ -180,7 +181,7 @@ function Part(props: BulkProps & { from: Bookmark; onNext: (from: Bookmark) => v
         <Copy
           named
           label="Copy as command"
-          text={() => command(`execution ${label.toLowerCase()}`, query ? [] : idsOf(chosen), { query, build, reason })}
+          text={() => command(`execution ${label.toLowerCase()}`, query ? [] : idsOf(chosen), flags)}
         />
         <Choice decline={label === 'Cancel' || label === 'Terminate' ? 'Keep running' : undefined}>
           <Button

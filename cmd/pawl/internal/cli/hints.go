@@ -308,7 +308,7 @@ func (h *Hints) ofCommand() {
 	case noun == "policy" && verb == "open" && KeyFlag(h.Cmd) != nil:
 		h.Add("policy close --key="+ShellWord(FlagText(h.Cmd, "key")), args[0])
 	case noun == "policy" && verb == "open":
-		h.Add("policy close", args[0])
+		h.Add("policy close --keep-keys", args[0])
 	case noun == "policy" && of != "":
 		h.Add("policy keys", args[0])
 	case verb == "pause" && of != "":
@@ -410,7 +410,11 @@ func PrintHints(cmd *cobra.Command, lines []string) {
 func (h *Hints) ofDrain(plan *apiv1.DrainPlan) {
 	if slices.ContainsFunc(plan.Executions, func(item *apiv1.DrainItem) bool { return item.Status == apiv1.DrainItem_MOVABLE }) {
 		h.Add(h.CommandWithout("confirm", "token", "yes"), plan.Build)
-		h.Lines[0] += " --confirm " + plan.Digest
+		if before, build, escaped := strings.Cut(h.Lines[0], " -- -"); escaped { // No flag can follow "--".
+			h.Lines[0] = before + " --confirm " + plan.Digest + " -- -" + build
+		} else {
+			h.Lines[0] += " --confirm " + plan.Digest
+		}
 	} else {
 		h.Add("build wait", plan.Build)
 	}

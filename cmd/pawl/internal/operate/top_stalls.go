@@ -53,7 +53,7 @@ func (s topStalls) isUnavailable() bool {
 	return code == connect.CodePermissionDenied || code == connect.CodeInvalidArgument
 }
 
-// rows returns a table with one row for each function, the most affected first, or nil if nothing is stalled.
+// rows returns a table with one row for each function and step, the most affected first, or nil if nothing is stalled.
 func (s topStalls) rows() []string {
 	if s.err != nil && !s.isUnavailable() {
 		return []string{"could not search for stalled executions: " + cli.InLine(s.err.Error())}
@@ -70,18 +70,19 @@ func (s topStalls) rows() []string {
 	if len(counts) == 0 {
 		return nil
 	}
-	byFunction := map[string]*apiv1.StallCount{}
+	type place struct{ function, step string }
+	byPlace := map[place]*apiv1.StallCount{}
 	for _, c := range counts {
-		name := c.Oldest.Definition
-		byFunction[name] = &apiv1.StallCount{Count: byFunction[name].GetCount() + c.Count, Oldest: cmp.Or(byFunction[name].GetOldest(), c.Oldest)}
+		at := place{c.Oldest.Definition, c.Oldest.StalledAt}
+		byPlace[at] = &apiv1.StallCount{Count: byPlace[at].GetCount() + c.Count, Oldest: cmp.Or(byPlace[at].GetOldest(), c.Oldest)}
 	}
-	names := slices.SortedFunc(maps.Keys(byFunction), func(a, b string) int {
-		return cmp.Or(cmp.Compare(byFunction[b].Count, byFunction[a].Count), cmp.Compare(a, b))
+	places := slices.SortedFunc(maps.Keys(byPlace), func(a, b place) int {
+		return cmp.Or(cmp.Compare(byPlace[b].Count, byPlace[a].Count), cmp.Compare(a.function, b.function), cmp.Compare(a.step, b.step))
 	})
 	return cli.TableLines(func(t *cli.Table) {
-		for _, name := range names {
-			reason, _, _ := strings.Cut(byFunction[name].Oldest.StallReason, "\n")
-			t.WideRow(name, fmt.Sprint(byFunction[name].Count, more), work.RootCause(reason))
+		for _, at := range places {
+			reason, _, _ := strings.Cut(byPlace[at].Oldest.StallReason, "\n")
+			t.WideRow(at.function, at.step, fmt.Sprint(byPlace[at].Count, more), work.RootCause(reason))
 		}
-	}, "STALLED", "EXECUTIONS", "REASON")
+	}, "STALLED", "AT", "EXECUTIONS", "REASON")
 }

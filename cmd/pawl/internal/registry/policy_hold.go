@@ -16,6 +16,9 @@ import (
 // maxHoldSeconds is the longest hold that a cluster accepts.
 const maxHoldSeconds = 366 * 86_400
 
+// keepKeysFeature must be checked before a request with keep_keys, which an older node would ignore.
+const keepKeysFeature = "keep_keys"
+
 func newPolicyOpen(g *cli.Globals) *cobra.Command {
 	var duration, reason string
 	c := &cobra.Command{
@@ -50,23 +53,39 @@ A hold works on every policy, and survives changes of the policy. It lasts until
 
 func newPolicyClose(g *cli.Globals) *cobra.Command {
 	var reason string
+	var keepKeys bool
 	c := &cobra.Command{
 		Use: "close NAME", Short: "Close a circuit breaker manually, and end a hold or a Retry-After pause",
-		Example: "  pawl policy close mail_provider --key eu", Args: cli.WantArgs(1, 1),
+		Example: "  pawl policy close mail_provider --key eu\n  pawl policy close mail_provider --keep-keys", Args: cli.WantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			req := &apiv1.ClosePolicyRequest{Name: args[0], Key: cli.KeyFlag(cmd), Reason: reason}
+			req := &apiv1.ClosePolicyRequest{Name: args[0], Key: cli.KeyFlag(cmd), Reason: reason, KeepKeys: keepKeys}
+			if keepKeys && req.Key != nil {
+				return cli.Usagef("keep-keys: cannot be combined with --key")
+			}
 			return g.Change(cmd, effectOnRegistry, req, func(ctx context.Context, c *pawl.Client) error {
+				if err := cli.RequireFeature(ctx, c, keepKeys, keepKeysFeature, "keep-keys"); err != nil {
+					return err
+				}
 				res, err := c.Policies().Close(ctx, req)
 				if err != nil {
 					return err
 				}
-				return cli.PrintResult(g, cmd, res, "released "+keysOf(req.Name, req.Key))
+				return cli.PrintResult(g, cmd, res, "released "+released(req))
 			})
 		},
 	}
-	c.Flags().String("key", "", "key to release; without it, all keys")
+	c.Flags().String("key", "", "key to release; without it, all keys, including those with their own holds")
+	c.Flags().BoolVar(&keepKeys, "keep-keys", false, "end only the hold of all keys, and keep the holds and breakers of single keys")
 	c.Flags().StringVar(&reason, "reason", "", "reason for the release")
 	return cli.WithDryRun(c)
+}
+
+// released names what a request releases.
+func released(req *apiv1.ClosePolicyRequest) string {
+	if req.KeepKeys {
+		return "policy " + req.Name + ", except for keys with their own hold or open breaker"
+	}
+	return keysOf(req.Name, req.Key)
 }
 
 // keysOf names one key of a policy, or all keys if key is nil.
@@ -105,8 +124,14 @@ func wouldOpen(ctx context.Context, c *pawl.Client, req *apiv1.OpenPolicyRequest
 }
 
 func wouldClose(ctx context.Context, c *pawl.Client, req *apiv1.ClosePolicyRequest) (string, error) {
+	if err := cli.RequireFeature(ctx, c, req.KeepKeys, keepKeysFeature, "keep-keys"); err != nil {
+		return "", err
+	}
 	usage, err := usageOfKeys(ctx, c, req.Name, req.Key)
-	return "release " + keysOf(req.Name, req.Key) + usage, err
+	if req.Key == nil && !req.KeepKeys {
+		usage += ", including any key with its own hold"
+	}
+	return "release " + released(req) + usage, err
 }
 
 // usageOfKeys describes the open work of one key, or of all keys if key is nil.

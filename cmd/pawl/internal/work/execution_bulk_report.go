@@ -207,6 +207,9 @@ func (r *bulkReport) advice(cause error) string {
 	if r.cmd.Flags().NArg() > 0 {
 		text += " with the remaining ids"
 	}
+	if cli.FlagText(r.cmd, "once") == "false" && cli.FlagText(r.cmd, "force") == "false" {
+		text += ", and add --once, so that it interrupts no clean-up"
+	}
 	if cli.FlagText(r.cmd, "request-id") != "" {
 		text += ", and use a new --request-id"
 	}

@@ -78,6 +78,8 @@ func (v verb) command(g *cli.Globals) *cobra.Command {
 				return cli.Usagef("from: a task belongs to one execution, so pass exactly one id")
 			case s.taskInput != "" && s.task == "":
 				return cli.Usagef("task-input: requires --from")
+			case s.Once && s.force:
+				return cli.Usagef("once: cannot be combined with --force")
 			case withResult && s.task == "":
 				return cli.Usagef("result: requires --from")
 			}
@@ -90,6 +92,9 @@ func (v verb) command(g *cli.Globals) *cobra.Command {
 			s.single = len(args) == 1
 			return g.Call(cmd, func(ctx context.Context, c *pawl.Client) error {
 				if err := cli.RequireFeature(ctx, c, withResult, "rerun_result", "result"); err != nil {
+					return err
+				}
+				if err := cli.RequireFeature(ctx, c, s.Once, cancelOnceFeature, "once"); err != nil {
 					return err
 				}
 				if s.force {
@@ -137,7 +142,7 @@ func (v verb) run(ctx context.Context, g *cli.Globals, cmd *cobra.Command, c *pa
 	if s.tree {
 		return deleteTrees(ctx, g, cmd, c, v.selection(c, ids, s), s)
 	}
-	if !s.single || s.DryRun && !v.tries {
+	if !s.single || s.Once || s.DryRun && !v.tries {
 		return v.steerMany(ctx, g, cmd, c, v.selection(c, ids, s), review, s)
 	}
 	if err := reviewOne(ctx, review, ids[0]); err != nil {
@@ -215,8 +220,14 @@ func (v verb) steerMany(ctx context.Context, g *cli.Globals, cmd *cobra.Command,
 	}
 	b := &bulkRun{g: g, cmd: cmd, selection: from, review: review, report: report}
 	b.readAhead = s.Force && !s.DryRun // A forced delete terminates children, which may then no longer match.
-	sent := 0
+	sent, repeated := 0, repeatedCancellation{cmd: cmd, s: s}
 	b.send = func(ctx context.Context, batch []*apiv1.Execution) bulkReply {
+		if n := repeated.affected(batch); n > 0 {
+			b.bar.clear()
+			if err := repeated.handle(ctx, g, c, n); err != nil {
+				return bulkReply{err: err}
+			}
+		}
 		if sent == 0 && s.query != "" && !s.DryRun && v.kind == apiv1.BulkExecutionsRequest_TERMINATE {
 			b.bar.clear()
 			warnOfLostReasons(ctx, cmd, c, nil)

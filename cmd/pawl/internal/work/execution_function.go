@@ -7,9 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/spf13/pflag"
-	"google.golang.org/protobuf/proto"
-
 	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/def"
@@ -17,25 +14,6 @@ import (
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1client"
 	"github.com/pawlhq/pawl/sdk"
 )
-
-// cancelOperation returns "pawl execution cancel".
-func cancelOperation() verb {
-	return verb{
-		name: "cancel", short: "Cancel executions and run their compensations",
-		long: "Waits and queued steps end, and running steps may finish. The execution then runs its compensations and ends as " +
-			"TERMINATED. A function needs a running worker for this, and may catch the request; a repeated request interrupts it again. " +
-			"With --force, the server compensates and ends a function even if it is stalled or ignores the request. A JSON workflow without compensations " +
-			"is terminated at once. The failure workflow starts when the execution has ended.",
-		example: "  pawl execution cancel 3f-05c2-a71 --reason 'the customer withdrew'\n  pawl execution cancel --query 'def = order AND status = RUNNING' --dry-run",
-		done:    "canceled", kind: apiv1.BulkExecutionsRequest_CANCEL, oldest: true,
-		flags: func(f *pflag.FlagSet, s *steering) {
-			f.BoolVar(&s.force, "force", false, "compensate and end a function without letting it make further calls")
-		},
-		one: func(ctx context.Context, x apiv1client.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
-			return x.Cancel(ctx, &apiv1.CancelExecutionRequest{ExecutionId: id, Reason: s.Reason, RequestId: s.RequestId, Force: s.force})
-		},
-	}
-}
 
 // resolveTask returns the id of a task that is given by its id or by its reference name. An empty text stays empty.
 func resolveTask(ctx context.Context, x apiv1client.ExecutionServiceClient, execution, text string) (string, error) {

@@ -794,8 +794,9 @@ export const ListFeaturesRequestSchema: GenMessage<ListFeaturesRequest> = /*@__P
  */
 export type ListFeaturesResponse = Message<"pawl.api.v1.ListFeaturesResponse"> & {
   /**
-   * Any of builds, checkpoints, compensation_selection, forward_only, inline_steps, interaction, message_order,
-   * repairs, request_context, rerun_all_later, rerun_result, skipped_time, step_defaults, task_logs, tools and triggers.
+   * Any of builds, cancel_once, checkpoints, compensation_selection, forward_only, inline_steps, interaction,
+   * keep_keys, message_order, namespaces, repairs, request_context, rerun_all_later, rerun_result, skipped_time,
+   * step_defaults, task_logs, tools and triggers.
    *
    * @generated from field: repeated string features = 1;
    */

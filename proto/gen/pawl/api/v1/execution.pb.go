@@ -5465,7 +5465,10 @@ type BulkExecutionsRequest struct {
 	Build string `protobuf:"bytes,170,opt,name=build,proto3" json:"build,omitempty"`
 	// For UPGRADE with a build: confirm has the digests from BuildService.Replay. An execution is refused
 	// if it has changed since its replay, or if the build is no longer current.
-	Drain         bool `protobuf:"varint,171,opt,name=drain,proto3" json:"drain,omitempty"`
+	Drain bool `protobuf:"varint,171,opt,name=drain,proto3" json:"drain,omitempty"`
+	// For CANCEL: an execution that was already canceled gets no second request, and its result is a success.
+	// It requires the feature "cancel_once", because an older node would ignore it.
+	Once          bool `protobuf:"varint,172,opt,name=once,proto3" json:"once,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5650,6 +5653,13 @@ func (x *BulkExecutionsRequest) GetBuild() string {
 func (x *BulkExecutionsRequest) GetDrain() bool {
 	if x != nil {
 		return x.Drain
+	}
+	return false
+}
+
+func (x *BulkExecutionsRequest) GetOnce() bool {
+	if x != nil {
+		return x.Once
 	}
 	return false
 }
@@ -7782,7 +7792,7 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x1bDeleteExecutionTreeResponse\x12\x18\n" +
 	"\adeleted\x18\x01 \x01(\rR\adeleted\x12#\n" +
 	"\rexecution_ids\x18\x02 \x03(\tR\fexecutionIds\x12\x1a\n" +
-	"\bposition\x18\x03 \x01(\tR\bposition\"\x9f\b\n" +
+	"\bposition\x18\x03 \x01(\tR\bposition\"\xb4\b\n" +
 	"\x15BulkExecutionsRequest\x12;\n" +
 	"\x04verb\x18\x01 \x01(\x0e2'.pawl.api.v1.BulkExecutionsRequest.VerbR\x04verb\x12#\n" +
 	"\rexecution_ids\x18\x02 \x03(\tR\fexecutionIds\x12\x16\n" +
@@ -7807,7 +7817,8 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x14require_confirmation\x18\x13 \x01(\bR\x13requireConfirmation\x12\x14\n" +
 	"\x05steps\x18\x14 \x03(\tR\x05steps\x12\x15\n" +
 	"\x05build\x18\xaa\x01 \x01(\tR\x05build\x12\x15\n" +
-	"\x05drain\x18\xab\x01 \x01(\bR\x05drain\x1a:\n" +
+	"\x05drain\x18\xab\x01 \x01(\bR\x05drain\x12\x13\n" +
+	"\x04once\x18\xac\x01 \x01(\bR\x04once\x1a:\n" +
 	"\fConfirmEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe8\x01\n" +

@@ -1799,8 +1799,9 @@ func (*ListFeaturesRequest) Descriptor() ([]byte, []int) {
 
 type ListFeaturesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Any of builds, checkpoints, compensation_selection, forward_only, inline_steps, interaction, message_order,
-	// repairs, request_context, rerun_all_later, rerun_result, skipped_time, step_defaults, task_logs, tools and triggers.
+	// Any of builds, cancel_once, checkpoints, compensation_selection, forward_only, inline_steps, interaction,
+	// keep_keys, message_order, namespaces, repairs, request_context, rerun_all_later, rerun_result, skipped_time,
+	// step_defaults, task_logs, tools and triggers.
 	Features      []string `protobuf:"bytes,1,rep,name=features,proto3" json:"features,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -1326,9 +1326,12 @@ type ClosePolicyRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Unset selects all keys.
-	Key           *string `protobuf:"bytes,2,opt,name=key,proto3,oneof" json:"key,omitempty"`
-	Reason        string  `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	RequestId     string  `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	Key       *string `protobuf:"bytes,2,opt,name=key,proto3,oneof" json:"key,omitempty"`
+	Reason    string  `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	RequestId string  `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Without a key: end only the hold of all keys. The holds, breakers and pauses of single keys stay.
+	// It requires the feature "keep_keys", because an older node would ignore it.
+	KeepKeys      bool `protobuf:"varint,5,opt,name=keep_keys,json=keepKeys,proto3" json:"keep_keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1389,6 +1392,13 @@ func (x *ClosePolicyRequest) GetRequestId() string {
 		return x.RequestId
 	}
 	return ""
+}
+
+func (x *ClosePolicyRequest) GetKeepKeys() bool {
+	if x != nil {
+		return x.KeepKeys
+	}
+	return false
 }
 
 type ClosePolicyResponse struct {
@@ -1553,13 +1563,14 @@ const file_pawl_api_v1_policy_proto_rawDesc = "" +
 	"request_id\x18\x05 \x01(\tR\trequestIdB\x06\n" +
 	"\x04_key\"0\n" +
 	"\x12OpenPolicyResponse\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\tR\bposition\"~\n" +
+	"\bposition\x18\x01 \x01(\tR\bposition\"\x9b\x01\n" +
 	"\x12ClosePolicyRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x15\n" +
 	"\x03key\x18\x02 \x01(\tH\x00R\x03key\x88\x01\x01\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x04 \x01(\tR\trequestIdB\x06\n" +
+	"request_id\x18\x04 \x01(\tR\trequestId\x12\x1b\n" +
+	"\tkeep_keys\x18\x05 \x01(\bR\bkeepKeysB\x06\n" +
 	"\x04_key\"1\n" +
 	"\x13ClosePolicyResponse\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\tR\bposition2\xea\x03\n" +

@@ -997,7 +997,7 @@ class DeleteExecutionTreeResponse(_message.Message):
     def __init__(self, deleted: _Optional[int] = ..., execution_ids: _Optional[_Iterable[str]] = ..., position: _Optional[str] = ...) -> None: ...
 
 class BulkExecutionsRequest(_message.Message):
-    __slots__ = ("verb", "execution_ids", "reason", "trigger_failure_workflow", "latest", "resume_subworkflows", "force", "ref", "input", "output", "append", "correlation", "request_id", "version", "dry_run", "retries_only", "task_type", "confirm", "require_confirmation", "steps", "build", "drain")
+    __slots__ = ("verb", "execution_ids", "reason", "trigger_failure_workflow", "latest", "resume_subworkflows", "force", "ref", "input", "output", "append", "correlation", "request_id", "version", "dry_run", "retries_only", "task_type", "confirm", "require_confirmation", "steps", "build", "drain", "once")
     class Verb(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         VERB_UNSPECIFIED: _ClassVar[BulkExecutionsRequest.Verb]
@@ -1061,6 +1061,7 @@ class BulkExecutionsRequest(_message.Message):
     STEPS_FIELD_NUMBER: _ClassVar[int]
     BUILD_FIELD_NUMBER: _ClassVar[int]
     DRAIN_FIELD_NUMBER: _ClassVar[int]
+    ONCE_FIELD_NUMBER: _ClassVar[int]
     verb: BulkExecutionsRequest.Verb
     execution_ids: _containers.RepeatedScalarFieldContainer[str]
     reason: str
@@ -1083,7 +1084,8 @@ class BulkExecutionsRequest(_message.Message):
     steps: _containers.RepeatedScalarFieldContainer[str]
     build: str
     drain: bool
-    def __init__(self, verb: _Optional[_Union[BulkExecutionsRequest.Verb, str]] = ..., execution_ids: _Optional[_Iterable[str]] = ..., reason: _Optional[str] = ..., trigger_failure_workflow: bool = ..., latest: bool = ..., resume_subworkflows: bool = ..., force: bool = ..., ref: _Optional[str] = ..., input: _Optional[str] = ..., output: _Optional[str] = ..., append: bool = ..., correlation: _Optional[str] = ..., request_id: _Optional[str] = ..., version: _Optional[int] = ..., dry_run: bool = ..., retries_only: bool = ..., task_type: _Optional[str] = ..., confirm: _Optional[_Mapping[str, str]] = ..., require_confirmation: bool = ..., steps: _Optional[_Iterable[str]] = ..., build: _Optional[str] = ..., drain: bool = ...) -> None: ...
+    once: bool
+    def __init__(self, verb: _Optional[_Union[BulkExecutionsRequest.Verb, str]] = ..., execution_ids: _Optional[_Iterable[str]] = ..., reason: _Optional[str] = ..., trigger_failure_workflow: bool = ..., latest: bool = ..., resume_subworkflows: bool = ..., force: bool = ..., ref: _Optional[str] = ..., input: _Optional[str] = ..., output: _Optional[str] = ..., append: bool = ..., correlation: _Optional[str] = ..., request_id: _Optional[str] = ..., version: _Optional[int] = ..., dry_run: bool = ..., retries_only: bool = ..., task_type: _Optional[str] = ..., confirm: _Optional[_Mapping[str, str]] = ..., require_confirmation: bool = ..., steps: _Optional[_Iterable[str]] = ..., build: _Optional[str] = ..., drain: bool = ..., once: bool = ...) -> None: ...
 
 class BulkExecutionsResponse(_message.Message):
     __slots__ = ("results", "position")

@@ -239,16 +239,18 @@ class OpenPolicyResponse(_message.Message):
     def __init__(self, position: _Optional[str] = ...) -> None: ...
 
 class ClosePolicyRequest(_message.Message):
-    __slots__ = ("name", "key", "reason", "request_id")
+    __slots__ = ("name", "key", "reason", "request_id", "keep_keys")
     NAME_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    KEEP_KEYS_FIELD_NUMBER: _ClassVar[int]
     name: str
     key: str
     reason: str
     request_id: str
-    def __init__(self, name: _Optional[str] = ..., key: _Optional[str] = ..., reason: _Optional[str] = ..., request_id: _Optional[str] = ...) -> None: ...
+    keep_keys: bool
+    def __init__(self, name: _Optional[str] = ..., key: _Optional[str] = ..., reason: _Optional[str] = ..., request_id: _Optional[str] = ..., keep_keys: bool = ...) -> None: ...
 
 class ClosePolicyResponse(_message.Message):
     __slots__ = ("position",)
