@@ -6,7 +6,6 @@ import (
 
 	"connectrpc.com/connect"
 
-	"github.com/pawlhq/pawl/fsm/advice"
 	"github.com/pawlhq/pawl/internal/apistub"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
@@ -26,11 +25,11 @@ func (r *Report) policies(ctx context.Context, n *node) {
 			waiting = count(int(p.Usage.GetWaiting()), "execution")
 		}
 		if open := int(p.Usage.GetOpenBreakers()); p.Hold != nil {
-			fix := advice.To("policy close", p.Name)
+			fix := "pawl policy close " + p.Name
 			if p.Key != "" {
-				fix = fix.WithSwitch("keep-keys")
+				fix += " --keep-keys"
 			}
-			r.add(Warning, "", fmt.Sprintf("policy %s is on hold with %s waiting", p.Name, waiting), fix.Line())
+			r.add(Warning, "", fmt.Sprintf("policy %s is on hold with %s waiting", p.Name, waiting), fix)
 		} else if open > 0 {
 			r.add(Warning, "", fmt.Sprintf("policy %s has %s and %s waiting", p.Name, count(open, "open circuit breaker"), waiting), "pawl policy keys "+p.Name)
 		}
