@@ -44,6 +44,17 @@ def test_a_tool_result_that_cannot_be_stored_parks_the_call(sandbox, framework):
     assert (run.result(), model.tool_results(), effects) == ("done", ["fixed"], ["unprintable"])
 
 
+@both_frameworks
+@pytest.mark.parametrize("result", ["r-17", {"receipt": "r-17", "context": "web"}])
+def test_resolve_takes_the_plain_return_value_of_a_tool(sandbox, framework, result):
+    model.play(call("odd", kind="unprintable"), "done")
+    run = sandbox.start(forward_shop, framework)
+    (stall,) = sandbox.wait_stalled(run)
+    run.resolve(stall.remedy.call_id, result=result)
+    assert (run.result(), effects) == ("done", ["unprintable"])
+    assert "r-17" in str(model.tool_results())
+
+
 def test_on_error_delivers_the_error_of_a_model(sandbox):
     model.play(Status(500))
     assert sandbox.run(forward_shop, "optional") == "status 500"

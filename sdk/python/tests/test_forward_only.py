@@ -217,6 +217,14 @@ class Size(enum.Enum):
     SMALL = "s"
 
 
+class Colour(enum.Enum):
+    YES = "YES"
+
+    @classmethod
+    def _missing_(cls, value):
+        return cls.__members__.get(str(value).upper())
+
+
 class Line(BaseModel, populate_by_name=True):
     count: int = Field(gt=0)
     sku: str = Field("", alias="SKU")
@@ -232,7 +240,7 @@ class Label(BaseModel, coerce_numbers_to_str=True):
     count: str
 
 
-TYPES = [int, float, bool, date, Size | None, Literal["s"] | int, set[int], Line, Box, Label]
+TYPES = [int, float, bool, date, Size | None, Colour, Literal["s"] | int, set[int], Line, Box, Label]
 VALUES = [None, True, 0, 1.0, " 1", "inf", "yes", "s", [1, "1"], {"value": 1}, {"count": 1, "parts": [{"count": "2"}]}]
 
 

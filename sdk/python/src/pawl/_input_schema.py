@@ -5,6 +5,7 @@ type coercion and validators. This module therefore reads the core schema, and l
 """
 
 from collections.abc import Mapping
+from enum import Enum
 from typing import Any
 
 from pawl._payload import Signature, to_json
@@ -29,7 +30,7 @@ _SCALARS: dict[str, Schema] = {
 }
 _BOUNDS = {"ge": "minimum", "gt": "exclusiveMinimum", "le": "maximum", "lt": "exclusiveMaximum"}
 # With one of these options, a type accepts more values than its core schema describes.
-_LENIENT_OPTIONS = ("coerce_numbers_to_str", "custom_init", "missing", "on_error")
+_LENIENT_OPTIONS = ("coerce_numbers_to_str", "custom_init", "on_error")
 
 
 def input_schema(signature: Signature) -> str:
@@ -92,6 +93,8 @@ class _Converter:
                 return self._union(node["choices"], depth)
             case "literal":
                 return _enum(node["expected"])
+            case "enum" if _accepts_other_values(node["cls"]):
+                return {}
             case "enum":
                 return _enum([member.value for member in node["members"]])
             case "int":
@@ -126,6 +129,11 @@ class _Converter:
     def _has_default(self, node: _Node) -> bool:
         node = self._definitions.get(node.get("schema_ref", ""), node)
         return bool(node["type"] == "default")
+
+
+def _accepts_other_values(cls: type[Enum]) -> bool:
+    """Reports whether an enumeration converts unknown values, for example to ignore their case."""
+    return any("_missing_" in vars(base) for base in cls.__mro__ if base is not Enum)
 
 
 def _enum(values: list[Any]) -> Schema:

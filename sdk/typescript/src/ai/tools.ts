@@ -234,6 +234,11 @@ function routeError({ run: { activation } }: ToolCall, error: unknown, raised: E
   return new Promise(() => {})
 }
 
+/** Distinguishes a record from the plain return value that an operator or a mock may supply instead. */
+function isToolRecord(result: unknown): boolean {
+  return isPlainObject(result) && ['output', 'modelError', 'error', 'needsFunction'].some((key) => key in result)
+}
+
 function callStep(step: Spec, call: ToolCall): Promise<ToolRecord> {
   const { run, agent } = call
   const { forwardOnly } = run.activation
@@ -256,7 +261,7 @@ function callStep(step: Spec, call: ToolCall): Promise<ToolRecord> {
       await chargeUsage(call, Object(decode(slot.record.output || '{}', {})).delegatedUsage)
       return routeError(call, error, terminalOfCall(run.activation, error))
     }
-    const record = unmarshal<ToolRecord>(stored)
+    const record = unmarshal<ToolRecord>(forwardOnly && !isToolRecord(stored) ? { output: stored } : stored)
     restoreJsonText(record)
     if (isPlainObject(record.context)) snapshot.apply(record.context) // A recording may have masked it.
     if (record.delegatedUsage) {

@@ -89,6 +89,18 @@ testModes('any other error of a tool waits with one key, and the model never see
   assert.deepEqual([await run.result(), keys.size, toolResults()], ['ok', 1, ['paid']])
 })
 
+testModes('resolve takes the plain return value of a tool', async (t, mode, name) => {
+  const { model, toolResults } = await scriptedModel(t, [payCall, ok])
+  const agent = new ai.ToolLoopAgent(
+    durable(name, { model, tools: { pay: throwing(new Error('down')) } }, { publish: 'off' }),
+  )
+  const run = await serveForwardOnly(t, async () => (await agent[mode]({ prompt })).text).start()
+  const [stall] = await kit.waitForStall(run)
+  await run.resolve(stall.callId, { result: { receipt: 'r-17', types: 7 } })
+  assert.equal(await run.result(), 'ok')
+  assert.match(JSON.stringify(toolResults()), /r-17/)
+})
+
 test('a failure of a call with onError ends the run instead of reaching the model', async (t) => {
   const { model, requests } = await scriptedModel(t, [payCall, payCall])
   const charge = pawl.step('flaky_charge', { retries: 0 }, () => Promise.reject(new Error('timed out')))

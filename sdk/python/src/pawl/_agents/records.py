@@ -106,13 +106,17 @@ def tool_record(tool: str, build: Callable[[], Record]) -> Record:
     return record
 
 
-def check_tool_result(tool: str, record: Any) -> None:
-    """Stalls the function if a mock or a rerun has supplied a result in the wrong format."""
-    if not isinstance(record, dict) or record.keys().isdisjoint(("output", "modelError", "error", "kind")):
-        branch = enter("an agent")
+def as_tool_record(tool: str, result: Any) -> Record:
+    """Returns the record of a tool step. An operator, a mock or a rerun may have supplied the plain return value.
+
+    A classic function stalls on such a value.
+    """
+    if isinstance(result, dict) and not result.keys().isdisjoint(("output", "modelError", "error", "kind")):
+        return result
+    if not (branch := enter("an agent")).machine.forward_only:
         reason = f'the result of the tool {tool} must have the form {{"output": VALUE}}'
-        rerun = branch.machine.classic_advice(", or terminate the execution and rerun it")
-        branch.machine.abort(branch, f"{reason}; fix the mock{rerun}")
+        branch.machine.abort(branch, f"{reason}; fix the mock, or terminate the execution and rerun it")
+    return {"output": result}
 
 
 def check_skipped_tools(steps: AgentSteps, inputs: Iterable[Record]) -> None:

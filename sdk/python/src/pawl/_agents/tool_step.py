@@ -5,7 +5,7 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Iterator
 
 from pawl._agents.billing import Bill
-from pawl._agents.records import check_tool_result
+from pawl._agents.records import as_tool_record
 from pawl._agents.runs import charge_delegated
 from pawl._agents.single_run import allow_repeat
 from pawl._agents.steps import AgentSteps, Record, call_step, is_forward_only, usage_record
@@ -51,7 +51,7 @@ async def call_tool_step(steps: AgentSteps, input: Record, declared: Classes, ru
 
 async def receive_tool_record(steps: AgentSteps, input: Record, record: Record) -> Record:
     """Checks the record of a tool step, and charges the tokens of its sub-agents."""
-    check_tool_result(input["name"], record)
+    record = as_tool_record(input["name"], record)
     if "output" not in record:
         allow_repeat()
     await charge_delegated(steps, record, input["id"])
