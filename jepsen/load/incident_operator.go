@@ -41,6 +41,7 @@ func (x *incidentRun) examine(ctx context.Context) error {
 		return err
 	}
 	wait(ctx, 2*x.shop.timeout)
+	x.awaitIdleNodes(ctx)
 	for _, view := range []struct {
 		name string
 		show func(context.Context) error
@@ -59,6 +60,18 @@ func (x *incidentRun) examine(ctx context.Context) error {
 	}
 	_, err = x.client.Queues().Resume(ctx, &apiv1.ResumeQueueRequest{Name: failingStep})
 	return err
+}
+
+// awaitIdleNodes waits until the nodes use less than a fifth of a core, because the cost of a view includes all their other
+// work. It gives up after stuckAfter, by which time every retry delay has ended.
+func (x *incidentRun) awaitIdleNodes(ctx context.Context) {
+	period := x.shortened(5 * time.Second)
+	for began := time.Now(); time.Since(began) < stuckAfter && ctx.Err() == nil; {
+		before := x.exactNodesCPU()
+		if wait(ctx, period); x.exactNodesCPU()-before < period/5 {
+			return
+		}
+	}
 }
 
 func (x *incidentRun) cheapest(ctx context.Context, show func(context.Context) error) (least time.Duration, err error) {
