@@ -20,8 +20,8 @@ import {
   test,
 } from './rig'
 
-// The tests count all stalls, so no other file may share their server.
-test.use({ flags: '--nodes=1 --example=false' })
+// The tests count all stalls, so no other file may share their server. Files with equal flags would.
+test.use({ flags: '--nodes=1 --example=false --log-level=error' })
 
 let worker: ChildProcess
 
