@@ -48,7 +48,9 @@ func (d *desk) wantRefund(refunds *atomic.Int32) {
 func TestRepeatedCancelWithOnceInterruptsNoCleanup(t *testing.T) {
 	d := newDesk(t)
 	refunds := d.cancelSubscription()
-	d.want(0, cancelSubscriptions+" --dry-run", "1 function that already had a cancellation", "--once")
+	if r := d.want(0, cancelSubscriptions+" --dry-run -o json", "1 function that already had a cancellation"); !strings.Contains(r.out, "pawl execution cancel --once") {
+		t.Errorf("got %s, want a next command with --once", r.out)
+	}
 	d.want(0, cancelSubscriptions+" --once")
 	d.want(0, "execution cancel $executionId --once")
 	d.want(cli.ExitUsage, "execution cancel $executionId --once --force", "cannot be combined")

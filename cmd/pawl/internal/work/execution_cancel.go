@@ -64,6 +64,9 @@ func (r *repeatedCancellation) handle(ctx context.Context, g *cli.Globals, c *pa
 	problem := fmt.Sprintf("the query selects %s that already had a cancellation, and a second one interrupts any clean-up that is not shielded", cli.Count(affected, "function"))
 	if r.s.DryRun || g.JSON() || !cli.InputIsTerminal(r.cmd) {
 		fmt.Fprintln(r.cmd.ErrOrStderr(), "warning: "+problem+"; --once prevents that")
+		if r.s.DryRun { // The command that a dry run suggests repeats its flags.
+			return r.cmd.Flags().Set("once", "true")
+		}
 		return nil
 	}
 	fmt.Fprintln(r.cmd.ErrOrStderr(), "warning: "+problem)
