@@ -29,19 +29,19 @@ const holdChange = (page: Page) =>
   })
 
 test('a bulk action reads any number of pages, and ignores later executions', async ({ page, pawl }) => {
-  await startMany(pawl, 'pallet', 150)
+  await startMany(pawl, 'firkin', 150)
   // Short pages stand for a large selection. Another execution starts before each page after the first.
   let pages = 0
   await page.route('**/pawl.api.v1.ExecutionService/List', async (route) => {
     const request = route.request().postDataJSON()
     if (request.limit !== 1000) return route.fallback()
-    if (pages++) await pawl.start('pallet')
+    if (pages++) await pawl.start('firkin')
     await route.continue({ postData: { ...request, limit: 10 } })
   })
-  const dialog = await openAction(page, 'workflowType=pallet', 'Terminate')
+  const dialog = await openAction(page, 'workflowType=firkin', 'Terminate')
   await button(dialog, 'Terminate 150 executions').click()
   await expect(dialog).toContainText('Applied to 150 executions')
-  expect(await countOf(pawl, 'workflowType = pallet AND status = RUNNING')).toBe(pages - 1)
+  expect(await countOf(pawl, 'workflowType = firkin AND status = RUNNING')).toBe(pages - 1)
 })
 
 test('a bulk action shows its progress, and continues after a stop or a lost response', async ({
