@@ -87,5 +87,6 @@ func runTypeScript(p *program) []result {
 			results = append(results, result{test, own.failed, own.output})
 		}
 	}
-	return append(results, run("300000", "^(?!"+anyOf(hanging...)+")")...)
+	// Node also runs a test if the pattern matches its parent, so the pattern must exclude the root of all tests.
+	return append(results, run("300000", "^(?!"+anyOf(append(hanging, "<root>")...)+")")...)
 }
