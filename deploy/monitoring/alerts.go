@@ -304,7 +304,7 @@ var workAlerts = []alert{{
 	summary: "A circuit breaker of policy {{ $labels.policy }} in " + namespaceText + " is open.",
 	meaning: "A dependency keeps failing, so Pawl holds its tasks.",
 	check:   "`pawl policy keys NAME` shows the keys whose breaker is open.",
-	fix:     "Repair the dependency. The [breaker](policies.md#circuit-breaker) closes when tasks succeed again, or with `pawl policy close`.",
+	fix:     "Repair the dependency. The [breaker](policies.md#circuit-breaker) closes when tasks succeed again, or with `pawl policy close --key`.",
 }, {
 	name: "PawlFunctionsStalled", wait: "15m",
 	query:   "max by (job, pawl_namespace, definition) (pawl_functions_stalled) > 0",
