@@ -1703,6 +1703,21 @@ type WorkID = command.WorkID
 // ZoneRules is [command.ZoneRules].
 type ZoneRules = command.ZoneRules
 
+// DeclareFields is [command.DeclareFields].
+type DeclareFields = command.DeclareFields
+
+// MaxDeclaredFieldBytes is [command.MaxDeclaredFieldBytes].
+const MaxDeclaredFieldBytes = command.MaxDeclaredFieldBytes
+
+// MaxPayloadFields is [command.MaxPayloadFields].
+const MaxPayloadFields = command.MaxPayloadFields
+
+// PayloadFields is [command.PayloadFields].
+type PayloadFields = command.PayloadFields
+
+// PayloadsAreDeclared is [command.PayloadsAreDeclared].
+const PayloadsAreDeclared = command.PayloadsAreDeclared
+
 // Applied is [state.Applied].
 type Applied = state.Applied
 

@@ -84,6 +84,7 @@ func (r registration) sendBuild(ctx context.Context, handlers map[string]*handle
 		step := &apiv1.StepDefaults{Name: name}
 		if h.step != nil {
 			proto.Merge(step, h.step.defaults)
+			step.Fields = payloadFields(h.step.input, h.step.result)
 			if r.hasStepDomain {
 				req.DomainSteps = append(req.DomainSteps, name)
 			}

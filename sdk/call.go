@@ -129,7 +129,7 @@ func traitsOf(req connect.AnyRequest) traits {
 		t.limit = time.Duration(m.TimeoutMillis)*time.Millisecond + waitSlack
 	case *apiv1.AppendChunksRequest:
 		t.repeatable = true // The server skips the chunks that it already has.
-	case *apiv1.ListFeaturesRequest, *apiv1.RegisterStepsRequest:
+	case *apiv1.ListFeaturesRequest, *apiv1.RegisterStepsRequest, *apiv1.ListRemovedFunctionsRequest:
 		t.repeatable, t.optional = true, true
 	case *apiv1.CheckpointTaskRequest, *apiv1.RegisterFunctionRequest, *apiv1.ResizeClusterRequest:
 		t.repeatable = true

@@ -44,6 +44,8 @@ type CallError struct {
 	seenFailure uint32
 	// unhandled lists the failed calls whose errors Each has discarded in favour of this one.
 	unhandled []*CallError
+	// keepingWait is the wait that has timed out, if it keeps a signal that the code could not read.
+	keepingWait *replay.Future
 }
 
 func newCallError(f *replay.Future) *CallError {
@@ -52,7 +54,9 @@ func newCallError(f *replay.Future) *CallError {
 	e.effects = effectsIn(r.Output)
 	switch r.Outcome {
 	case apiv1.RecordedCall_TIMED_OUT:
-		e.Type = "TimedOut"
+		if e.Type = "TimedOut"; r.KeepsSignal {
+			e.keepingWait = f
+		}
 	case apiv1.RecordedCall_CANCELED:
 		e.Type = "Canceled"
 	default:

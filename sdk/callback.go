@@ -38,7 +38,7 @@ func NewCallback[T any](c *Context, opts ...WaitOption) *Callback[T] {
 	default:
 		call.Validated = true
 	}
-	delivery := &replay.Options{Validate: validateValue[T]}
+	delivery := &replay.Options{Validate: validateValue[T], Renamed: renamedPayload[T]}
 	if c.strict {
 		delivery.Validate = validateRequired[T]
 	}

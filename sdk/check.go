@@ -39,7 +39,8 @@ func (f Finding) String() string {
 // ds is empty. It runs no step and changes nothing, so CI can call it before a deployment. query has
 // the form of Search.Query, and may be empty. As in Worker.Add, ds must include the steps.
 //
-// An open execution of a version that ds lacks is a finding. So is a classic execution of forward-only code, and the
+// An open execution of a version that ds lacks is a finding. If ds is empty, that includes the forward-only functions
+// that the program has deleted. So is a classic execution of forward-only code, and the
 // reverse, because an execution keeps its rules. Masked fields are hidden from the replay.
 // The client's logger gets a warning for each function whose behaviour depends on Rules or MessageOrder, but that
 // does not set the option.
@@ -48,7 +49,8 @@ func (f Finding) String() string {
 // For each entity type, Check reads up to 10,000 stored states, and the open calls of methods that are not declared.
 // A problem that a working deployment can have is a warning, unless the entity is strict or has a state version.
 func Check(ctx context.Context, c *Client, query string, ds ...Declaration) ([]Finding, error) {
-	if len(ds) == 0 {
+	whole := len(ds) == 0
+	if whole {
 		ds = Declared()
 	}
 	w := NewWorker(c)
@@ -66,6 +68,11 @@ func Check(ctx context.Context, c *Client, query string, ds ...Declaration) ([]F
 	}
 	for _, read := range clockscan.Scan(w.functionBodies()) {
 		c.log.Warn("function reads the system clock", "function", read.Function, "location", read.Location, "advice", clockscan.Advice)
+	}
+	if whole {
+		if err := w.addRemovedFunctions(ctx, names); err != nil {
+			return nil, fmt.Errorf("check: %w", err)
+		}
 	}
 	var findings []Finding
 	for _, name := range slices.Sorted(maps.Keys(names)) {
@@ -88,6 +95,25 @@ func Check(ctx context.Context, c *Client, query string, ds ...Declaration) ([]F
 		err = fmt.Errorf("check: %w", err)
 	}
 	return append(findings, stored...), err
+}
+
+// addRemovedFunctions adds the forward-only functions that only the deployed version of the program serves to its names.
+func (w *Worker) addRemovedFunctions(ctx context.Context, names map[string]bool) error {
+	req := &apiv1.ListRemovedFunctionsRequest{Functions: slices.Collect(maps.Keys(names))}
+	for name, h := range w.handlers {
+		if h.function == nil {
+			req.Steps = append(req.Steps, name)
+		}
+	}
+	resp, err := w.client.functions.Removed(ctx, req)
+	if err != nil && (fault(err).Code == codeUnimplemented || fault(err).Code == codeMalformed || errors.Is(err, ErrPermissionDenied)) {
+		w.client.log.Warn("check cannot look for deleted functions", "err", err)
+		return nil
+	}
+	for _, name := range resp.GetFunctions() {
+		names[name] = true
+	}
+	return err
 }
 
 // functionBodies returns the worker's functions and methods in the order of their queues.
@@ -169,7 +195,13 @@ func (w *Worker) checkReplay(h *handler, past history) Finding {
 		return finding
 	}
 	m.NoteUnawaitedChildren()
-	finding.Stalls, finding.Reason = false, m.Change()
+	if finding.Reason = w.storedArgumentProblem(past.calls); finding.Reason == "" && m.Change() == "" && m.Ending() == nil {
+		finding.Reason = m.SkippedEffect()
+	}
+	if finding.Stalls = finding.Reason != ""; finding.Stalls {
+		return finding
+	}
+	finding.Reason = m.Change()
 	if fail := m.Ending().GetFail(); finding.Reason == "" && fail != nil && (m.Past() || len(past.calls) == 0) {
 		finding.Reason = "the function fails: " + fail.Reason
 	}
@@ -184,7 +216,7 @@ func (c *Client) history(ctx context.Context, id string) (history, error) {
 	}
 	h := history{execution: id, input: resp.Execution.GetInput(), requestContext: resp.Execution.GetContext()}
 	for from := uint32(0); ; {
-		page, err := c.functions.Calls(ctx, &apiv1.ListCallsRequest{ExecutionId: id, From: from})
+		page, err := c.functions.Calls(ctx, &apiv1.ListCallsRequest{ExecutionId: id, From: from, Inputs: true})
 		if err != nil {
 			return history{}, err
 		}

@@ -58,6 +58,7 @@ type history struct {
 	requestContext   map[string]string
 	entityState      string // empty unless the execution is a method that has the entity's lock
 	fieldOrigins     string // see LeasedTask.FieldOrigins
+	lacksInputs      bool   // the calls were read without ReadReport.Inputs
 }
 
 // add appends a page of records. It stores the entity's state separately, because no call matches that record.
@@ -82,6 +83,7 @@ func (f *functionCode) load(h history, config replay.Config, log *slog.Logger) *
 	c.rules = cmp.Or(h.rules, f.rules, rules04)
 	c.strict = f.strict || c.forwardOnly()
 	config.Input, config.Dropped, config.Strict, config.Rules = input, f.dropped, c.strict, c.rules
+	config.HasInputs = !h.lacksInputs
 	config.Body = func() {
 		body := c.machine.SpawnMain(func() (any, error) { return f.run(c, input) })
 		end := c.conclude(body, fresh)

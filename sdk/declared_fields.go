@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/pawlhq/pawl/sdk/internal/replay"
 )
 
 // A worker registers the fields of each input and entity state, and gets the declarations of the code that may have
@@ -30,7 +32,10 @@ type declaredFields struct {
 }
 
 // fieldOrigins is the content of LeasedTask.FieldOrigins.
-type fieldOrigins struct{ Input, Current, State []any }
+type fieldOrigins struct {
+	Input, Current, State []any
+	History               json.RawMessage // of the input; see compareWithHistory
+}
 
 func parseFieldOrigins(text string) (origins fieldOrigins) {
 	if text != "" {
@@ -116,8 +121,8 @@ func (x *fieldChanges) visitObject(members, fields map[string]any, origins []any
 		}
 	}
 	for name, member := range members {
-		nested := mapOrigins(origins, func(origin any) any { return fieldOf(origin, name) })
-		if declared := fieldOf(fields, name); declared != nil {
+		nested := mapOrigins(origins, func(origin any) any { return replay.FieldOf(origin, name) })
+		if declared := replay.FieldOf(fields, name); declared != nil {
 			x.visit(member, declared, nested, path+name+".")
 			continue
 		}
@@ -132,10 +137,10 @@ func (x *fieldChanges) visitObject(members, fields map[string]any, origins []any
 // mayBeRenamed reports whether the field other may have replaced a removed one. removed has that field in each origin, or nil.
 func (x *fieldChanges) mayBeRenamed(origins, removed []any, other string) bool {
 	for i, origin := range origins {
-		switch lacksOther := fieldOf(origin, other) == nil; {
+		switch lacksOther := replay.FieldOf(origin, other) == nil; {
 		case removed[i] == nil:
 		case !x.forwardOnly: // The deployment that has removed the field must also have added the other one.
-			return lacksOther && (i == 0 || fieldOf(origins[i-1], other) != nil)
+			return lacksOther && (i == 0 || replay.FieldOf(origins[i-1], other) != nil)
 		case lacksOther:
 			return true
 		}
@@ -151,17 +156,6 @@ func fieldIn(members map[string]any, name string) *any {
 	for key, member := range members {
 		if strings.EqualFold(key, name) {
 			return &member
-		}
-	}
-	return nil
-}
-
-// fieldOf returns the declaration of a field, or nil.
-func fieldOf(declaration any, name string) any {
-	fields, _ := declaration.(map[string]any)
-	for _, prefix := range [...]string{"?", "!"} {
-		if field := fieldIn(fields, prefix+name); field != nil {
-			return *field
 		}
 	}
 	return nil
@@ -193,13 +187,21 @@ func (c *Context) checkInputFields(input string, t reflect.Type, decodeErr error
 	if decodeErr != nil && len(c.origins.Current) > 0 && !c.forwardOnly() {
 		origins = c.origins.Current // Earlier deployments do not explain why a new input is invalid.
 	}
-	if declared.text == "" || !slices.ContainsFunc(origins, func(origin any) bool { return !reflect.DeepEqual(origin, declared.tree) }) {
+	if len(origins)+len(c.origins.History) == 0 {
 		return
 	}
+	text, history := unwrap(withoutTriggerMetadata(input), t), string(c.origins.History)
+	var changes fieldChanges
+	if declared.text != "" && slices.ContainsFunc(origins, func(origin any) bool { return !reflect.DeepEqual(origin, declared.tree) }) && (history == "" || decodeErr != nil) {
+		changes = declared.compare(parseExact(text), origins, c.forwardOnly())
+	}
+	if history != "" {
+		changes.fieldNames = compareWithHistory(text, t, history, true).fieldNames
+	}
 	var problem string
-	switch changes := declared.compare(parseExact(unwrap(withoutTriggerMetadata(input), t)), origins, c.forwardOnly()); {
+	switch {
 	case len(changes.unknown) > 0:
-		problem = fmt.Sprintf("this code does not know the field %s, and %s is missing; declare both fields and use the old one if it is set, or roll back", listNames(changes.unknown), listNames(changes.missing))
+		problem = describeRename(changes.fieldNames)
 	case decodeErr != nil && changes.incompatible:
 		problem = fmt.Sprintf("%v; accept the old input, or roll back", decodeErr)
 	default:

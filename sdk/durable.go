@@ -78,11 +78,11 @@ func (f *functionCode) editSettings() *apiv1.FunctionSettings {
 
 // configure applies the options of a function or a method with the input type in. It returns an error if an option is
 // invalid, or does not fit the rules.
-func (f *functionCode) configure(in reflect.Type, opts []FunctionOption) error {
+func (f *functionCode) configure(in, out reflect.Type, opts []FunctionOption) error {
 	for _, opt := range opts {
 		opt(f)
 	}
-	f.inputFields = declareFields(in)
+	f.input, f.result, f.inputFields = in, out, declareFields(in)
 	switch {
 	case f.err != nil:
 		return f.err

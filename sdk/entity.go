@@ -122,7 +122,7 @@ func NewMethod[S, In, Out any](e *Entity[S], name string, f func(*Context, *S, I
 		return encodeOutput(f(c, state, in))
 	}
 	code.checkInput = validateMethodInput[In]
-	if err := cmp.Or(code.configure(reflect.TypeFor[In](), opts), checkMethod(name, code, reflect.TypeFor[In]())); err != nil {
+	if err := cmp.Or(code.configure(reflect.TypeFor[In](), reflect.TypeFor[Out](), opts), checkMethod(name, code, reflect.TypeFor[In]())); err != nil {
 		panic(fmt.Sprintf("pawl: %s: method %q of entity %s: %v", code.location, name, e.name, err))
 	}
 	prepareTriggers[In](code)

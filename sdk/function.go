@@ -33,10 +33,11 @@ type functionCode struct {
 	strict     bool
 	rules      apiv1.FunctionRules // unspecified unless Rules has set it
 	// messageOrder is empty unless MessageOrder has set it.
-	messageOrder string
-	settings     *apiv1.FunctionSettings // nil for a classic function
-	err          error                   // of the first invalid option
-	inputFields  declaredFields
+	messageOrder  string
+	settings      *apiv1.FunctionSettings // nil for a classic function
+	err           error                   // of the first invalid option
+	inputFields   declaredFields
+	input, result reflect.Type // nil for the mock of a remote function
 	// checkInput returns an error if an input does not fit. It is nil for the mock of a remote function.
 	checkInput func(input string) error
 	// run decodes the input, runs the body and encodes its result.
@@ -70,7 +71,7 @@ func Dropped(steps ...string) FunctionOption {
 func NewFunction[In, Out any](name string, f func(*Context, In) (Out, error), opts ...FunctionOption) *Function[In, Out] {
 	code := &functionCode{name: name, version: 1, location: declarationLocation(), run: functionBody(f)}
 	code.entry = reflect.ValueOf(f).Pointer()
-	if err := code.configure(reflect.TypeFor[In](), opts); err != nil {
+	if err := code.configure(reflect.TypeFor[In](), reflect.TypeFor[Out](), opts); err != nil {
 		panic(fmt.Sprintf("pawl: %s: function %s: %v", code.location, name, err))
 	}
 	code.checkInput = validateValue[In]

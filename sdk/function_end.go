@@ -107,6 +107,8 @@ func (c *Context) endWithError(body *replay.Future, fresh bool) *apiv1.AdvanceRe
 		m.Mismatch(err.Error())
 	case errors.Is(err, ErrCanceled) && (call != nil || m.Canceled() && !terminal):
 		return c.endCanceled()
+	case call != nil && call.keepingWait != nil && !terminal:
+		m.RejectSignal(call.keepingWait, "its timeout would fail the function")
 	case call != nil, payload != nil, terminal:
 	case signal != nil && signal.wait != nil:
 		m.RejectSignal(signal.wait, validText(shorten(signal.Err.Error())))

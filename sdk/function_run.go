@@ -213,6 +213,9 @@ func (r *functionRun) handleFault() {
 	switch m := r.context.machine; {
 	case m.Salvage():
 		r.sendAdvance(m.Take(r.doneResult()), 0)
+	case m.FaultKind() == replay.NeedsInputs:
+		r.job.handler.needsInputs.Store(true)
+		r.handBack()
 	case m.FaultKind() == replay.RejectedSignal:
 		r.job.handler.log.warn("function rejected a signal", "execution", r.job.task.ExecutionId, "err", m.Fault())
 		r.handBack()
@@ -406,11 +409,12 @@ func (r *functionRun) catchUp() {
 func (r *functionRun) read(from, aboveEntry uint32) {
 	r.stale, r.gapSince, r.reported = false, time.Time{}, 0
 	r.history.calls = nil
+	r.history.lacksInputs = r.context != nil || !r.job.handler.needsInputs.Load() && !r.lane.worker.options.eager
 	r.readPage(from, aboveEntry)
 }
 
 func (r *functionRun) readPage(from, aboveEntry uint32) {
-	read := &apiv1.ReadReport{From: from, AboveEntry: aboveEntry, Protocol: replay.Protocol, OrderedInbox: true}
+	read := &apiv1.ReadReport{From: from, AboveEntry: aboveEntry, Protocol: replay.Protocol, OrderedInbox: true, Inputs: !r.history.lacksInputs}
 	r.lane.sendRequest(r, &apiv1.Report{What: &apiv1.Report_Read{Read: read}}, 0)
 }
 

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"unicode/utf8"
 
@@ -36,6 +37,7 @@ type target struct {
 	key       *string       // nil unless WithKey has set it
 	notStrict bool          // for a task; a step has its options
 	raise     bool          // see OnError
+	arguments func() any    // replaces the declaration of the arguments' type, if it is set
 	function  *functionCode // nil unless the program declares the child
 }
 
@@ -68,21 +70,26 @@ func (c *Context) newCall(t target, in any) *apiv1.NewCall {
 	return call
 }
 
-func (t target) options() *replay.Options {
-	switch {
-	case t.step != nil:
+// options returns the options for a call with the arguments in.
+func (t target) options(in any) *replay.Options {
+	if t.step != nil && !t.step.inline {
 		return &t.step.Options
-	case t.notStrict:
-		return &replay.Options{NotStrict: true}
 	}
-	return nil
+	o := replay.Options{NotStrict: t.notStrict}
+	if t.step != nil {
+		o = t.step.Options
+	}
+	if o.Arguments = t.arguments; o.Arguments == nil {
+		o.Arguments = argumentsOf(reflect.TypeOf(in))
+	}
+	return &o
 }
 
 // launch makes a call.
 func launch[Out any](c *Context, t target, in any) *Future[Out] {
 	f := &Future[Out]{c: c}
 	if c.machine.Enter() == nil {
-		f.inner = c.machine.Call(c.newCall(t, in), t.options())
+		f.inner = c.machine.Call(c.newCall(t, in), t.options(in))
 	}
 	return f
 }
@@ -92,7 +99,7 @@ func invoke[Out any](c *Context, t target, in any) (out Out, err error) {
 	if err := c.machine.Enter(); err != nil {
 		return out, err
 	}
-	f := Future[Out]{c: c, inner: c.machine.Call(c.newCall(t, in), t.options())}
+	f := Future[Out]{c: c, inner: c.machine.Call(c.newCall(t, in), t.options(in))}
 	return f.await()
 }
 
@@ -144,6 +151,9 @@ func (f *Future[T]) await() (value T, err error) {
 	if r.Outcome == apiv1.RecordedCall_CANCELED {
 		f.c.machine.Acknowledge(f.inner)
 	}
+	if r.KeepsSignal {
+		f.c.machine.NoteBadSignal(f.inner, "")
+	}
 	if r.Outcome != apiv1.RecordedCall_COMPLETED {
 		return value, newCallError(f.inner)
 	}
@@ -160,6 +170,9 @@ func decodeResult[T any](c *Context, f *replay.Future) (T, error) {
 	r := f.Result()
 	var value, zero T
 	var err error
+	if problem := c.renamedResult(r, reflect.TypeFor[T]()); problem != "" {
+		c.machine.Mismatch(problem)
+	}
 	if r.Kind == apiv1.CallKind_CALL_KIND_SIGNAL {
 		err = decodeReceived(r.Output, &value)
 	} else {
@@ -170,7 +183,7 @@ func decodeResult[T any](c *Context, f *replay.Future) (T, error) {
 	}
 	switch {
 	case err != nil && r.Kind == apiv1.CallKind_CALL_KIND_SIGNAL:
-		c.machine.NoteBadSignal(f)
+		c.machine.NoteBadSignal(f, validText(shorten(err.Error())))
 		return zero, &SignalError{Name: r.Name, Payload: json.RawMessage(r.Output), Err: err, wait: f}
 	case err != nil:
 		c.machine.Mismatch(fmt.Sprintf("the recorded result of %s does not fit its type: %v", r.Ref, err))

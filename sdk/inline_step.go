@@ -65,7 +65,7 @@ func (s *InlineStep[Out]) Go(c *Context, input any, f func(context.Context) (Out
 	}
 	call := c.newCall(t, input)
 	call.Inline = true
-	future.inner = c.machine.Call(call, t.options())
+	future.inner = c.machine.Call(call, t.options(input))
 	future.inner.Closure = s.body(f)
 	return future
 }

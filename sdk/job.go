@@ -87,6 +87,7 @@ func (j *job) execute(ctx context.Context) *apiv1.Report {
 	default:
 		fail := failed(err, terminal)
 		_, fail.Fail.CodeMismatch = errors.AsType[*mismatchError](err)
+		_, fail.Fail.Outdated = errors.AsType[*outdatedError](err)
 		_, fail.Fail.UnusableResult = errors.AsType[*resultError](err)
 		j.waitAfterBug(fail.Fail, stepbug.HandlingOf(err))
 		if described, ok := errors.AsType[*describedError](err); ok {

@@ -163,7 +163,7 @@ func replayToCall(ref string, load func() *Context) *Context {
 
 // readCalls reads one page of a function's records under the lease of an inline step or a replay task. Its error is the task's result.
 func (l *lane) readCalls(ctx context.Context, j *job, read *apiv1.ReadReport) (*apiv1.Journal, error) {
-	read.Protocol, read.OrderedInbox = replay.Protocol, true
+	read.Protocol, read.OrderedInbox, read.Inputs = replay.Protocol, true, true
 	l.mu.Lock()
 	r := l.reportLocked(j, &apiv1.Report{TaskId: j.task.TaskId, Lease: j.task.Lease, What: &apiv1.Report_Read{Read: read}})
 	r.response = make(chan *apiv1.ReportResult, 1)

@@ -1,6 +1,7 @@
 package pawl
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -41,7 +42,7 @@ func (j *job) runReplay(ctx context.Context) (output string, err error) {
 	if m.Repeat(m.Known()); m.Blocked() {
 		return "", fmt.Errorf("the function blocked for %v outside a step", replay.BlockTime)
 	}
-	difference := m.Difference(request.MayContinue)
+	difference := cmp.Or(m.Difference(request.MayContinue), j.worker.storedArgumentProblem(past.calls))
 	if reason := m.Fault() + m.Ending().GetFail().GetReason(); reason != "" {
 		j.worker.client.log.Warn("an execution cannot move to this build", "execution", past.execution, "reason", reason)
 	}

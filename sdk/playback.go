@@ -97,6 +97,9 @@ func (p *playback) loadRecords() error {
 		if err != nil {
 			return err
 		}
+		if call.Digest != 0 { // Otherwise the input is masked.
+			call.Input, call.ChildKey = string(c.Input), c.Key
+		}
 		r := &playbackRecord{RecordedCall: call, input: string(c.Input), key: c.Key}
 		if r.Entry == 0 && !replay.IsInstant(r.Kind) && r.Outcome != apiv1.RecordedCall_DROPPED {
 			r.Outcome = apiv1.RecordedCall_OPEN // The execution ended before the function could see a result.

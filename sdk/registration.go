@@ -81,8 +81,12 @@ func (r registration) run(ctx context.Context, handlers map[string]*handler) err
 			steps = append(steps, h)
 		}
 	}
+	program := ""
+	if len(functions) > 0 {
+		program = functions[0].name
+	}
 	for batch := range slices.Chunk(steps, maxStepsPerRequest) {
-		if err := r.retry(ctx, func(ctx context.Context) error { return r.sendSteps(ctx, batch) }); err != nil {
+		if err := r.retry(ctx, func(ctx context.Context) error { return r.sendSteps(ctx, batch, program) }); err != nil {
 			return err
 		}
 	}
@@ -127,8 +131,8 @@ func (r registration) retry(ctx context.Context, send func(context.Context) erro
 }
 
 // sendSteps also lists the steps without options, which deletes the defaults of earlier code.
-func (r registration) sendSteps(ctx context.Context, steps []*handler) error {
-	req, hasDefaults := &apiv1.RegisterStepsRequest{Domain: r.domain}, false
+func (r registration) sendSteps(ctx context.Context, steps []*handler, program string) error {
+	req, hasDefaults := &apiv1.RegisterStepsRequest{Domain: r.domain, Program: program}, false
 	for _, h := range steps {
 		if h.inline {
 			if err := r.client.require(ctx, featureInlineSteps); err != nil {
@@ -146,7 +150,7 @@ func (r registration) sendSteps(ctx context.Context, steps []*handler) error {
 			}
 			defaults, hasDefaults = proto.CloneOf(h.step.defaults), true
 		}
-		defaults.Name = h.name
+		defaults.Name, defaults.Fields = h.name, payloadFields(h.step.input, h.step.result)
 		req.Steps = append(req.Steps, defaults)
 	}
 	resp, err := r.client.functions.RegisterSteps(ctx, req)
@@ -245,6 +249,7 @@ func (f *functionCode) registerRequest(protocol uint32, triggers *apiv1.TriggerL
 	req := &apiv1.RegisterFunctionRequest{
 		Name: f.name, Version: int32(f.version), Protocol: protocol, Triggers: triggers, Requests: declared.requestsOf(f.name), Entity: f.entity,
 		Tool: f.tool, Strict: f.strict, ForwardOnly: f.forwardOnly(), Settings: f.settings, InputFields: f.inputFields.text,
+		Fields: payloadFields(f.input, f.result),
 	}
 	if f.state != nil {
 		req.StateFields, req.StateVersion = f.state.fields.text, uint32(max(f.state.version, 1))

@@ -38,6 +38,7 @@ type requestOptions struct {
 	function, name string
 	location       string // of the declaration, as FILE:LINE
 	starts         bool
+	payload, reply reflect.Type
 	tool           *apiv1.ToolDeclaration // nil unless the request is a tool
 }
 
@@ -57,7 +58,7 @@ func Starts() RequestOption { return func(o *requestOptions) { o.starts = true }
 // name has 1 to 64 letters, digits, underscores and hyphens. NewRequest panics with the file and line of the
 // declaration if a name is invalid, or if the function has more than 100 requests.
 func NewRequest[In, Out any](function, name string, opts ...RequestOption) *Request[In, Out] {
-	o := &requestOptions{function: function, name: name, location: declarationLocation()}
+	o := &requestOptions{function: function, name: name, location: declarationLocation(), payload: reflect.TypeFor[In](), reply: reflect.TypeFor[Out]()}
 	for _, opt := range opts {
 		opt(o)
 	}
@@ -68,6 +69,7 @@ func NewRequest[In, Out any](function, name string, opts ...RequestOption) *Requ
 	r := &Request[In, Out]{options: o, delivery: &replay.Options{
 		AutoReply: reflect.TypeFor[Out]() == reflect.TypeFor[NoReply](),
 		Validate:  func(output string) error { return validate(decodePayload[In], output) },
+		Renamed:   renamedPayload[In],
 	}}
 	declared.addRemote(remoteName{name: r.Name(), function: true})
 	return r
@@ -172,6 +174,9 @@ type requestReader interface {
 
 func (*Received[In, Out]) read(c *Context, wait *replay.Future) any {
 	r := &Received[In, Out]{wait: wait}
+	if problem := renamedPayload[In](wait.Result()); problem != "" {
+		c.machine.Mismatch(problem)
+	}
 	if err := decodePayload(wait.Result().Output, &r.Value); err != nil {
 		c.noteDecodeError(wait.Result().Ref, err)
 		c.machine.Mismatch(fmt.Sprintf("the recorded request %s was accepted by an earlier run, but does not fit its type: %v", wait.Result().Ref, err))
@@ -228,6 +233,7 @@ func (d *declarations) addRequest(o *requestOptions) error {
 	case i >= 0 && (others[i].starts != o.starts || !proto.Equal(others[i].tool, o.tool)):
 		return fmt.Errorf("it is also declared at %s with other options; share one declaration", others[i].location)
 	case i >= 0:
+		others[i] = o // As for a function, the last declaration provides the types.
 		return nil
 	case replay.InBranch():
 		return errors.New("it is declared inside a function, so the worker has not registered it; use a package variable")
@@ -244,7 +250,7 @@ func (d *declarations) requestsOf(function string) (list []*apiv1.RequestDeclara
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, o := range d.requests[function] {
-		list = append(list, &apiv1.RequestDeclaration{Name: o.name, Starts: o.starts, Tool: o.tool})
+		list = append(list, &apiv1.RequestDeclaration{Name: o.name, Starts: o.starts, Tool: o.tool, Fields: payloadFields(o.payload, o.reply)})
 	}
 	return list
 }

@@ -68,6 +68,9 @@ func (e *Execution[Out]) Resolve(ctx context.Context, call string, r Resolution,
 		if warning := res.GetWarning(); warning != "" {
 			e.client.log.Warn("resolved a call by its reference name", "execution", e.ID, "warning", e.client.withNamespaceFlag(warning))
 		}
+		if problem := res.GetResultProblem(); problem != "" {
+			e.client.log.Warn("resolved a call with an incomplete result", "execution", e.ID, "warning", problem)
+		}
 	}
 	return e.did("resolve "+call+" of", err)
 }

@@ -33,6 +33,7 @@ type stepOptions struct {
 	shared            bool
 	compensation      string
 	compensationInput reflect.Type
+	input, result     reflect.Type
 }
 
 // StepOption configures a Step.
@@ -91,6 +92,7 @@ func RemoteStep[In, Out any](name string, opts ...StepOption) *Step[In, Out] {
 
 func newStep[In, Out any](name string, f func(context.Context, In) (Out, error), opts []StepOption) *Step[In, Out] {
 	s := &Step[In, Out]{name: name, body: f, options: &stepOptions{name: name, location: declarationLocation(), remote: f == nil}}
+	s.options.input, s.options.result, s.options.Arguments = reflect.TypeFor[In](), reflect.TypeFor[Out](), argumentsOf(reflect.TypeFor[In]())
 	for _, opt := range opts {
 		opt(s.options)
 	}
@@ -174,9 +176,12 @@ func (s *Step[In, Out]) handlers() []*handler {
 
 func (s *Step[In, Out]) serve(ctx context.Context, t *apiv1.LeasedTask) (string, error) {
 	var in In
-	err := decodeValue(t.Input, &in)
-	if err == nil && s.options.Strict && t.Step {
-		err = checkKnownFields[In](t.Input)
+	input, err := checkStepInput(t.Input, s.options.input, string(parseFieldOrigins(t.FieldOrigins).History))
+	if err != nil {
+		return "", &mismatchError{err}
+	}
+	if err = decodeValue(input, &in); err == nil && s.options.Strict && t.Step {
+		err = checkKnownFields[In](input)
 	}
 	if err != nil {
 		return "", &mismatchError{Terminal(fmt.Errorf("input: %w", err))}

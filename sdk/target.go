@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"time"
 	"unicode/utf8"
 
@@ -150,7 +151,7 @@ func (t Target[In, Out]) Call(c *Context, in In) (Out, error) { return t.Go(c, i
 func (t Target[In, Out]) Go(c *Context, in In) *Future[Out] {
 	f := &Future[Out]{c: c}
 	if c.machine.Enter() == nil {
-		f.inner = c.machine.Call(t.newCall(c, apiv1.CallKind_CALL_KIND_CHILD, in), target{notStrict: t.notStrict}.options())
+		f.inner = c.machine.Call(t.newCall(c, apiv1.CallKind_CALL_KIND_CHILD, in), t.options(in))
 	}
 	return f
 }
@@ -160,7 +161,7 @@ func (t Target[In, Out]) Detach(c *Context, in In) (string, error) {
 	if err := c.machine.Enter(); err != nil {
 		return "", err
 	}
-	started, err := wait[executionRef](c, t.newCall(c, apiv1.CallKind_CALL_KIND_START, in), target{notStrict: t.notStrict}.options()).Get()
+	started, err := wait[executionRef](c, t.newCall(c, apiv1.CallKind_CALL_KIND_START, in), t.options(in)).Get()
 	return started.ID, err
 }
 
@@ -176,7 +177,19 @@ func (t Target[In, Out]) Compensate(c *Context, in In) {
 	c.checkCompensationPolicy(t.name, t.raise)
 	call := t.newCall(c, apiv1.CallKind_CALL_KIND_COMPENSATION, in)
 	call.Child, call.Version = true, 0
-	c.machine.Register(call, &replay.Options{NotStrict: t.notStrict})
+	c.machine.Register(call, t.options(in))
+}
+
+func (t Target[In, Out]) options(in In) *replay.Options {
+	plain := target{notStrict: t.notStrict}
+	if t.request != nil {
+		var start reflect.Type
+		if t.code != nil {
+			start = t.code.input
+		}
+		plain.arguments = envelopeArguments(reflect.TypeOf(in), start)
+	}
+	return plain.options(in)
 }
 
 func (t Target[In, Out]) execution(c *Client, id, position string) *Execution[Out] {

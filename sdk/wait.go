@@ -1,6 +1,7 @@
 package pawl
 
 import (
+	"reflect"
 	"strconv"
 	"time"
 
@@ -63,6 +64,11 @@ func Receive[T any](c *Context, name string, opts ...WaitOption) *Future[T] {
 func waitForMessage[T any](c *Context, call *apiv1.NewCall, delivery *replay.Options, opts []WaitOption) *Future[T] {
 	for _, opt := range opts {
 		opt(call)
+	}
+	if call.Kind != apiv1.CallKind_CALL_KIND_REQUEST && c.forwardOnly() {
+		if p := payloadTypeOf(reflect.TypeFor[T]()); len(p.paths) > 0 {
+			call.Fields = p.result
+		}
 	}
 	return wait[T](c, call, delivery)
 }

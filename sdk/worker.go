@@ -109,6 +109,8 @@ type handler struct {
 	warnedOfRules atomic.Bool
 	// warnedOfOrder is the same for messageOrderWarning and codeOrderWarning.
 	warnedOfOrder atomic.Bool
+	// needsInputs is set once a replay of the function has needed the recorded arguments. All later replays read them.
+	needsInputs atomic.Bool
 }
 
 // queue returns the name of the handler's queue in a domain, which may be empty.

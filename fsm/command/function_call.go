@@ -64,6 +64,8 @@ type Call struct {
 	RaiseErrors bool
 	// Location is the source line at which a forward-only function makes the call. It may be empty.
 	Location string
+	// Expected is the declaration of the type that a forward-only function expects from a signal or a callback. It may be empty.
+	Expected string
 }
 
 // MayShare reports whether the input of the call is for a worker. State itself interprets the inputs of other calls.
@@ -169,6 +171,7 @@ func (c *Call) Fields(f *store.Codec) {
 	f.Flag(161, &c.OwnCompensation)
 	f.Flag(200, &c.RaiseErrors)
 	store.Str(f, 201, &c.Location)
+	store.Str(f, 202, &c.Expected)
 }
 
 // Validate checks the fields of the call, and that its kind allows them.
@@ -195,7 +198,8 @@ func (c *Call) Validate() *Rejection {
 	}
 	return FirstRejection(CheckName("calls.ref", c.Ref, true), CheckName("calls.name", c.Name, true), checkObject("calls.input", c.Input),
 		CheckName("calls.compensated_by", c.CompensatedBy, false), CheckName("calls.replaces", c.Replaces, false), c.validateDelta(), c.validateOptions(), c.validateReception(),
-		c.validateInline(), c.validateBranch(), c.validateKeyOptions(), c.validateMayRepeat(), CheckName("calls.location", c.Location, false))
+		c.validateInline(), c.validateBranch(), c.validateKeyOptions(), c.validateMayRepeat(), CheckName("calls.location", c.Location, false),
+		checkFields("calls.fields", c.Expected))
 }
 
 func (c *Call) validateDelta() *Rejection {

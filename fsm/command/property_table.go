@@ -132,6 +132,7 @@ var Table = [...]Declaration{
 	182: {empty[DeleteBuild], InNamespace, FeatureBuilds, normal, NoGrowth, NoTasks, NotMasked, Audit{OfTarget, "build.delete"}},
 	183: {empty[SetBuildWaker], InNamespace, FeatureBuilds, urgent, NoGrowth, NoTasks, NotMasked, Audit{OfTarget, "build.wake"}},
 	184: {empty[RecordProgram], InNamespace, featurePrograms, normal, NoGrowth, NoTasks, NotMasked, notAudited},
+	185: {empty[DeclareFields], InNamespace, featurePayloadFields, normal, AddsMetadata, NoTasks, NotMasked, notAudited},
 
 	190: {empty[StartReplay], InNamespace, FeatureBuilds, normal, StartsWork, NoTasks, NotMasked, notAudited},
 

@@ -56,6 +56,8 @@ type FailTask struct {
 	UnusableResult bool
 	// Park ends the automatic retries of a call that waits after its errors in a forward-only function.
 	Park bool
+	// Outdated, with CodeMismatch, means that the worker has not run the step, because it would drop an argument of newer code.
+	Outdated bool
 	// ReferenceKey is set if the report contains encrypted references.
 	ReferenceKey *ReferenceKey
 }
@@ -82,6 +84,7 @@ func (c *FailTask) fields(f *store.Codec) {
 	f.Flag(9, &c.CodeMismatch)
 	f.Flag(10, &c.UnusableResult)
 	f.Flag(11, &c.Park)
+	f.Flag(12, &c.Outdated)
 	store.Optional(f, 40, &c.ReferenceKey, (*ReferenceKey).fields)
 }
 

@@ -511,6 +511,7 @@ const (
 	FunctionServiceRegisterProcedure      = "/pawl.api.v1.FunctionService/Register"
 	FunctionServiceRegisterStepsProcedure = "/pawl.api.v1.FunctionService/RegisterSteps"
 	FunctionServiceTriggersProcedure      = "/pawl.api.v1.FunctionService/Triggers"
+	FunctionServiceRemovedProcedure       = "/pawl.api.v1.FunctionService/Removed"
 	FunctionServiceFeaturesProcedure      = "/pawl.api.v1.FunctionService/Features"
 	FunctionServiceCallsProcedure         = "/pawl.api.v1.FunctionService/Calls"
 )
@@ -522,6 +523,7 @@ func NewFunctionServiceClient(httpClient connect.HTTPClient, baseURL string, opt
 		rpcRegister:      b.unary("Register", connect.IdempotencyIdempotent, (*v1.RegisterFunctionResponse)(nil)),
 		rpcRegisterSteps: b.unary("RegisterSteps", connect.IdempotencyIdempotent, (*v1.RegisterStepsResponse)(nil)),
 		rpcTriggers:      b.unary("Triggers", connect.IdempotencyNoSideEffects, (*v1.ListTriggersResponse)(nil)),
+		rpcRemoved:       b.unary("Removed", connect.IdempotencyNoSideEffects, (*v1.ListRemovedFunctionsResponse)(nil)),
 		rpcFeatures:      b.unary("Features", connect.IdempotencyNoSideEffects, (*v1.ListFeaturesResponse)(nil)),
 		rpcCalls:         b.unary("Calls", connect.IdempotencyNoSideEffects, (*v1.ListCallsResponse)(nil)),
 	}
@@ -531,6 +533,7 @@ type functionServiceClient struct {
 	rpcRegister      unaryClient
 	rpcRegisterSteps unaryClient
 	rpcTriggers      unaryClient
+	rpcRemoved       unaryClient
 	rpcFeatures      unaryClient
 	rpcCalls         unaryClient
 }
@@ -553,6 +556,12 @@ func (c *functionServiceClient) Triggers(ctx context.Context, req *v1.ListTrigge
 	return typed, err
 }
 
+func (c *functionServiceClient) Removed(ctx context.Context, req *v1.ListRemovedFunctionsRequest) (*v1.ListRemovedFunctionsResponse, error) {
+	res, err := c.rpcRemoved.call(ctx, req)
+	typed, _ := res.(*v1.ListRemovedFunctionsResponse)
+	return typed, err
+}
+
 func (c *functionServiceClient) Features(ctx context.Context, req *v1.ListFeaturesRequest) (*v1.ListFeaturesResponse, error) {
 	res, err := c.rpcFeatures.call(ctx, req)
 	typed, _ := res.(*v1.ListFeaturesResponse)
@@ -570,6 +579,7 @@ type FunctionServiceHandler interface {
 	Register(context.Context, *v1.RegisterFunctionRequest) (*v1.RegisterFunctionResponse, error)
 	RegisterSteps(context.Context, *v1.RegisterStepsRequest) (*v1.RegisterStepsResponse, error)
 	Triggers(context.Context, *v1.ListTriggersRequest) (*v1.ListTriggersResponse, error)
+	Removed(context.Context, *v1.ListRemovedFunctionsRequest) (*v1.ListRemovedFunctionsResponse, error)
 	Features(context.Context, *v1.ListFeaturesRequest) (*v1.ListFeaturesResponse, error)
 	Calls(context.Context, *v1.ListCallsRequest) (*v1.ListCallsResponse, error)
 }
@@ -585,6 +595,9 @@ func NewFunctionServiceHandler(service FunctionServiceHandler, options ...connec
 	})
 	h.addUnary("Triggers", connect.IdempotencyNoSideEffects, (*v1.ListTriggersRequest)(nil), func(ctx context.Context, req proto.Message) (proto.Message, error) {
 		return service.Triggers(ctx, req.(*v1.ListTriggersRequest))
+	})
+	h.addUnary("Removed", connect.IdempotencyNoSideEffects, (*v1.ListRemovedFunctionsRequest)(nil), func(ctx context.Context, req proto.Message) (proto.Message, error) {
+		return service.Removed(ctx, req.(*v1.ListRemovedFunctionsRequest))
 	})
 	h.addUnary("Features", connect.IdempotencyNoSideEffects, (*v1.ListFeaturesRequest)(nil), func(ctx context.Context, req proto.Message) (proto.Message, error) {
 		return service.Features(ctx, req.(*v1.ListFeaturesRequest))
@@ -608,6 +621,10 @@ func (UnimplementedFunctionServiceHandler) RegisterSteps(context.Context, *v1.Re
 
 func (UnimplementedFunctionServiceHandler) Triggers(context.Context, *v1.ListTriggersRequest) (*v1.ListTriggersResponse, error) {
 	return nil, unimplemented("pawl.api.v1.FunctionService.Triggers")
+}
+
+func (UnimplementedFunctionServiceHandler) Removed(context.Context, *v1.ListRemovedFunctionsRequest) (*v1.ListRemovedFunctionsResponse, error) {
+	return nil, unimplemented("pawl.api.v1.FunctionService.Removed")
 }
 
 func (UnimplementedFunctionServiceHandler) Features(context.Context, *v1.ListFeaturesRequest) (*v1.ListFeaturesResponse, error) {

@@ -13,7 +13,7 @@ import (
 )
 
 // machineBase has the packages of fsm that know nothing of commands or State. Every layer may import them.
-var machineBase = []string{"fsm/access", "fsm/advice", "fsm/def", "fsm/expr", "fsm/internal/effects", "fsm/query", "fsm/search", "fsm/store", "fsm/table", "fsm/types"}
+var machineBase = []string{"fsm/access", "fsm/advice", "fsm/def", "fsm/expr", "fsm/internal/effects", "fsm/internal/fields", "fsm/query", "fsm/search", "fsm/store", "fsm/table", "fsm/types"}
 
 // machineLayers lists the other packages of fsm, lowest first. Each may import only those before it.
 var machineLayers = []string{

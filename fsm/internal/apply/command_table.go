@@ -250,6 +250,8 @@ func DoCommand(s *state.State, b command.Body) (command.Result, *command.Rejecti
 		return deploy.PromoteBuild(s, c)
 	case *command.DeleteBuild:
 		return deploy.DeleteBuild(s, c)
+	case *command.DeclareFields:
+		return deploy.DeclareFields(s, c)
 	case *command.RecordProgram:
 		return deploy.RecordProgram(s, c)
 	case *command.SetBuildWaker:

@@ -21,7 +21,7 @@ func fireTask(s *state.State, id types.TaskID) {
 	t = s.Tasks.Mut(t)
 	t.Due = state.DueKey{}
 	e := s.ExecOf(t)
-	if e.Over(t) {
+	if e.Over(t) || function.OfferDueSignals(s, e, t) {
 		return
 	}
 	dispatch.PausePollTimeout(s, t)

@@ -183,8 +183,9 @@ func hashAll(declarations []string) []uint32 {
 	return hashes
 }
 
-// FieldOrigins encodes the origins of a function's input and state. newInput adds FunctionState.CurrentOrigins.
-func FieldOrigins(s *state.State, e *state.Execution, newInput bool) string {
+// FieldOrigins encodes the origins of a function's input and state. newInput adds FunctionState.CurrentOrigins. With always,
+// a forward-only function gets the history of its input even if its registered code does not need it.
+func FieldOrigins(s *state.State, e *state.Execution, newInput, always bool) string {
 	p := s.PlanOf(e)
 	input := inputOrigins(s, e, e.Function.InputOrigins)
 	x, _ := s.EntityTypes.Get(p.Entity)
@@ -192,14 +193,24 @@ func FieldOrigins(s *state.State, e *state.Execution, newInput bool) string {
 	if len(states) == 1 {
 		states = nil
 	}
-	if len(input)+len(states) == 0 {
+	history := ""
+	if e.ForwardOnly() && (len(input) != 1 || input[0] != unknownFields) { // No history has the fields of such a build.
+		history = inputHistory(s, e, always || len(input) > 0)
+	}
+	if d, ok := LookupDefinition(s, p.Name, p.Version); ok && always && e.ForwardOnly() && len(input) == 0 {
+		input = d.InputFields[:min(1, len(d.InputFields))]
+	}
+	if len(input)+len(states)+len(history) == 0 {
 		return ""
 	}
 	current := ""
 	if newInput {
 		current = command.Join(`],"current":[`, strings.Join(inputOrigins(s, e, e.Function.CurrentOrigins), ","))
 	}
-	return command.Join(`{"input":[`, strings.Join(input, ","), current, `],"state":[`, strings.Join(states, ","), "]}")
+	if history != "" {
+		history = command.Join(`,"history":`, history)
+	}
+	return command.Join(`{"input":[`, strings.Join(input, ","), current, `],"state":[`, strings.Join(states, ","), "]", history, "}")
 }
 
 // inputOrigins resolves the hashes of origins. It returns nil if the function has only ever had that declaration.

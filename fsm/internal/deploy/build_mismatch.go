@@ -60,6 +60,7 @@ func recordPromotedFields(s *state.State, c *command.PromoteBuild) {
 	for i := range slices.Backward(functions) { // The lower versions of a function come first.
 		build.RecordFields(s, &functions[i].RegisterFunction, c.Percent < command.FullShare, false) // Each build has its own queues.
 	}
+	recordBuildFields(s, c.Build, c.Percent < command.FullShare)
 }
 
 // recordPlainFields stores the field declarations and the state version of a worker without a build. It ignores a

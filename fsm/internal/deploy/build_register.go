@@ -53,7 +53,7 @@ func RegisterBuild(s *state.State, c *command.RegisterBuild) (command.Result, *c
 
 // MergeDeclarations returns the union of the stored declarations and the command's, and the name of one that is new, if any.
 func MergeDeclarations(c *command.RegisterBuild, old state.BuildCode) (code state.BuildCode, added string, rej *command.Rejection) {
-	code = state.BuildCode{Functions: slices.Clone(old.Functions), Steps: slices.Clone(old.Steps)}
+	code = state.BuildCode{Functions: slices.Clone(old.Functions), Steps: slices.Clone(old.Steps), Payloads: old.Payloads}
 	for _, x := range c.Functions {
 		x = x.Canonical()
 		if i, found := slices.BinarySearchFunc(code.Functions, x, state.CompareBuildFunctions); !found {

@@ -104,6 +104,8 @@ func DeleteDefinition(s *state.State, c *command.DeleteDefinition) (command.Resu
 	if next, left := build.LookupDefinition(s, c.Name, 0); left {
 		p, _ := s.Plans.Get(next.Plan)
 		s.Out.Defined = append(s.Out.Defined, DefinitionHint(s, next.Key(), p.Compiled.Reach))
+	} else {
+		build.DropFieldHistories(s, c.Name)
 	}
 	dispatch.RetuneQuota(s, c.Name)
 	refreshEntityType(s, c.Name)

@@ -41,7 +41,11 @@ func grant(s *state.State, e *state.Execution, t *state.Task, o command.Offer) {
 		ValueSeed: ValueSeed(s, e, t), Checkpoint: t.Progress().Checkpoint.Given(), RequestContext: e.RequestContext(),
 	})
 	if e.IsFunctionTask(t) {
-		s.Out.Grants[len(s.Out.Grants)-1].FieldOrigins = FieldOrigins(s, e)
+		s.Out.Grants[len(s.Out.Grants)-1].FieldOrigins = FieldOrigins(s, e, false)
+	} else if n.Called == def.CallStep && e.ForwardOnly() {
+		if history := build.ArgumentHistory(s, e, s.CallOf(t), n.Name, false); history != "" {
+			s.Out.Grants[len(s.Out.Grants)-1].FieldOrigins = command.Join(`{"input":[],"state":[],"history":`, history, "}")
+		}
 	}
 	if e.Method != nil && e.IsFunctionTask(t) {
 		clearUnservedStall(s, t)
@@ -50,9 +54,9 @@ func grant(s *state.State, e *state.Execution, t *state.Task, o command.Offer) {
 }
 
 // FieldOrigins returns Leased.FieldOrigins for the task of a function. After the first call, a worker has accepted the
-// input, so it no longer counts as new.
-func FieldOrigins(s *state.State, e *state.Execution) string {
-	return build.FieldOrigins(s, e, len(e.Function.CurrentOrigins) > 0 && !e.ForwardOnly() && !NeedsReplay(s, e))
+// input, so it no longer counts as new. always is as in build.FieldOrigins.
+func FieldOrigins(s *state.State, e *state.Execution, always bool) string {
+	return build.FieldOrigins(s, e, len(e.Function.CurrentOrigins) > 0 && !e.ForwardOnly() && !NeedsReplay(s, e), always)
 }
 
 // StartLease leases a task that is in no queue, and returns the time for which its worker may be silent.

@@ -27,7 +27,7 @@ func ArmTask(s *state.State, t *state.Task) {
 	}
 	n := s.NodeOf(e, t.Node)
 	list, count := Deadlines(s, t, n, build.TypeOfTask(s, t, n))
-	first := NextWorkerCheck(s, e, t)
+	first := max(NextWorkerCheck(s, e, t), NextOffer(s, e, t)) // No task has both.
 	for _, d := range list[:count] {
 		if first == 0 || d.At < first {
 			first = d.At
@@ -119,4 +119,15 @@ func TimerLateness(s *state.State) types.Millis {
 		return 0
 	}
 	return max(0, s.Now-k.At)
+}
+
+// NextOffer returns the time at which the wait t offers its unreadable signals to the code again, or 0.
+func NextOffer(s *state.State, e *state.Execution, t *state.Task) types.Millis {
+	if t.Retry == 0 || t.Place != state.PlaceWaiting || !e.IsCall(t) {
+		return 0
+	}
+	if x := s.CallOf(t).Call.Unreadable(); x.Waiting() > 0 {
+		return x.NextOffer
+	}
+	return 0
 }

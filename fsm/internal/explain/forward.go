@@ -24,7 +24,9 @@ type Remedy struct {
 	Retry      bool   // a retry of the execution continues the work
 	Actions    []command.Resolution
 	Error      state.MaskedJSON // nil if the worker has reported none
-	child      types.ExecID     // of a call with an unknown outcome
+	// ResultShape describes the result that the code expects. It is set if Actions has command.ResolveResult, and the type is known.
+	ResultShape string
+	child       types.ExecID // of a call with an unknown outcome
 }
 
 // forwardStall is stalled for a forward-only execution.
@@ -38,6 +40,8 @@ func (x *Explainer) forwardStall(e *state.Execution, t *state.Task) (inBackoff b
 	}
 	if t.IsParkedCall() {
 		r.Count, r.Names, r.Text = int(t.Retry), []string{t.Ref}, command.Join(r.Text, ", which waits for an operator")
+	} else if function.IsOverdueWait(x.S, e, t) {
+		r.Names, r.Text = []string{t.Ref}, command.Join(r.Text, ", whose code cannot read a signal")
 	} else if t.Place == state.PlaceDelayed && t.Ready-t.Scheduled >= state.MinStallBackoff && !e.Stopping() {
 		r.Until, r.Text = t.Ready, command.Join(r.Text, ", and is tried again", x.in(t.Ready))
 	}
@@ -48,7 +52,8 @@ func (x *Explainer) forwardStall(e *state.Execution, t *state.Task) (inBackoff b
 	if x.add(r); r.Until != 0 {
 		x.due(t.Ready)
 	}
-	return r.Until != 0 || t.IsParkedCall()
+	x.replaceableResult(e, t)
+	return r.Until != 0 || len(r.Names) > 0
 }
 
 func (x *Explainer) remedyOf(e *state.Execution, t *state.Task) *Remedy {
@@ -64,6 +69,9 @@ func (x *Explainer) remedyOf(e *state.Execution, t *state.Task) *Remedy {
 		m.CallID = types.TaskID{Exec: e.ID, Serial: t.Node.Fragment}
 		if m.Call, m.Name, m.Actions = t.Ref, c.Name, function.Resolutions(x.S, e, t); command.IsStepKind(x.S.CallOf(t).Call.Kind) {
 			m.Key = c.Key
+		}
+		if slices.Contains(m.Actions, command.ResolveResult) {
+			m.ResultShape = function.ResultShape(x.S, e, t)
 		}
 	}
 	return m
@@ -84,9 +92,10 @@ func (x *Explainer) verdictRemedy(e *state.Execution, c state.UncertainCall) *Re
 	return m
 }
 
-// ForwardNotes adds the remaining effects and the unknown outcomes of a forward-only execution.
+// ForwardNotes adds the unreadable signals, the remaining effects and the unknown outcomes of a forward-only execution.
 func (x *Explainer) ForwardNotes(e *state.Execution) {
 	x.at, x.ref = types.TaskID{Exec: e.ID}, ""
+	x.unreadableSignals(e)
 	if e.Status.Terminal() && e.Status != types.Completed {
 		text, refs := function.DescribeEffects(x.S, e)
 		x.add(Reason{Kind: WhyRemainingEffects, Count: len(refs), Names: refs, Text: command.Join("The execution cannot run again; ", text, ".")})

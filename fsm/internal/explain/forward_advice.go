@@ -17,7 +17,11 @@ import (
 
 // offer returns the sentence that recommends an action under a condition.
 func (m *Remedy) offer(condition string, action command.Resolution) advice.Text {
-	return advice.Join(" If ", condition, ", run ", action.Advice(m.CallID).If(condition), ".")
+	text := advice.Join(" If ", condition, ", run ", action.Advice(m.CallID).If(condition), ".")
+	if action == command.ResolveResult && m.ResultShape != "" {
+		text = advice.Join(text, " The code expects ", command.Truncate(m.ResultShape), ".")
+	}
+	return text
 }
 
 // stallDetails returns the sentences that follow the summary of a forward-only execution's stall.
@@ -30,6 +34,10 @@ func (x *Explainer) stallDetails(e *state.Execution, t *state.Task, m *Remedy) (
 			advice.To("entity set", "").If("you have supplied a result"), ". ")
 	}
 	switch {
+	case function.IsOverdueWait(x.S, e, t):
+		return advice.Join(text, x.buildOfFix(e), overdueAdvice(e, m))
+	case x.S.OptionsOfTask(e, t).Forward.Declined && m.Retry:
+		return advice.Join(text, x.buildOfFix(e), declinedAdvice(m))
 	case m.Retry:
 		return advice.Join(text, x.buildOfFix(e), x.retryAdvice(e, t, m))
 	case function.IsParkedRepeat(e, t):
@@ -63,7 +71,7 @@ func (x *Explainer) retryAdvice(e *state.Execution, t *state.Task, m *Remedy) ad
 	if t.IsParkedCall() && m.Key != "" && slices.Contains(m.Actions, command.ResolveResult) {
 		text = advice.Join(text, " A failed attempt may have had its effect, so ask the provider before you give up or cancel.", m.offer("the work is done", command.ResolveResult))
 	}
-	if call := x.suspectedResult(e, t); call != nil {
+	if call := x.suspectedResult(e, t); call != nil && !function.IsReplaceableResult(x.S, e, call) {
 		text = advice.Join(text, " An operator has supplied the result of ", command.Quote(call.Ref), ", which is final. If it has the wrong type, deploy code that also accepts that type.")
 	}
 	switch cleanup := x.possibleCleanup(e, t); {

@@ -117,6 +117,8 @@ const (
 	WhyKeptSignals      = "kept_signals"      // it has signals for WAIT steps that have not started
 	WhyUnknownOutcome   = "unknown_outcome"   // it has continued with new input while a call had an unknown outcome
 	WhyRemainingEffects = "remaining_effects" // it is forward-only, and has ended without success
+	WhyUnreadableSignal = "unreadable_signal" // it is forward-only, and its code could not read a signal
+	WhySuppliedResult   = "supplied_result"   // it has stalled after an operator's result, which can still be replaced
 )
 
 // The kinds of reasons for requests and callbacks.

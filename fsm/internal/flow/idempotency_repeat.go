@@ -104,5 +104,5 @@ func HasFirstInput(s *state.State, e *state.Execution, input []byte) bool {
 	if defaults := s.PlanOf(e).InputDefaults; defaults != nil && state.ComparableInput(given) != first {
 		given = state.WithInputTemplate(admin.MarkSecrets(s, e, defaults), given)
 	}
-	return state.ComparableInput(given) == first
+	return state.ComparableInput(given) == first || e.ForwardOnly() && build.HasFirstInputButDefaults(s, e, input)
 }

@@ -50,6 +50,9 @@ func FailTask(s *state.State, c *command.FailTask) (command.Result, *command.Rej
 	if c.CodeMismatch && c.UnusableResult && s.Since(state.CallsCanBeParked) && s.ExecOf(t).IsCall(t) {
 		return failUnusableResult(s, t, p)
 	}
+	if e, declined := s.ExecOf(t), c.CodeMismatch && c.Outdated; e.ForwardOnly() && e.IsCall(t) && s.OptionsOfTask(e, t).Forward.Declined != declined {
+		ChangeForwardCall(s, t, func(x *state.ForwardCall) { x.Declined = declined })
+	}
 	return failAttempt(s, t, p, c.CodeMismatch)
 }
 

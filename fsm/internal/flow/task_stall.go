@@ -52,7 +52,7 @@ func stall(s *state.State, e *state.Execution, t *state.Task, p state.Report, mi
 	}
 	requeue := OutlastsRetries(s, e, t)
 	if mismatch {
-		requeue = t.Stalls() > 0 || t.RareState().Spared.Earlier >= dispatch.MaxSpared || lacksClosure(s, e, t, p)
+		requeue = t.Stalls() > 0 || t.RareState().Spared.Earlier >= dispatch.MaxSpared || hasNotRun(s, e, t, p)
 	}
 	if requeue {
 		RequeueStalled(s, e, t, p, mismatch)
@@ -84,8 +84,8 @@ func RequeueStalled(s *state.State, e *state.Execution, t *state.Task, p state.R
 	t = s.Tasks.Mut(t)
 	dispatch.LeavePlace(s, t)
 	delay := stallDelay(s, e, t, mismatch)
-	if lacksClosure(s, e, t, p) {
-		delay = closureRetryDelay(t)
+	if hasNotRun(s, e, t, p) {
+		delay = delayOfDecline(t)
 		t.PostponeReservations()
 		dispatch.EndReservations(s, t) // the step has not run, so it has no cost
 	}
@@ -144,13 +144,14 @@ func ErrorOf(output state.Data) []byte {
 // versions of a function share the step's queue, and only a few workers may serve the required version.
 const MissingClosureDelay types.Millis = 5000
 
-// lacksClosure reports whether a code mismatch means that the worker has not found the closure, and so has not run it.
-func lacksClosure(s *state.State, e *state.Execution, t *state.Task, mismatch state.Report) bool {
-	return mismatch.Status == types.TaskStatusFailed && s.IsInlineStep(e, t)
+// hasNotRun reports whether a code mismatch means that the worker has not run the step. It has not found the closure,
+// or it is older than the arguments.
+func hasNotRun(s *state.State, e *state.Execution, t *state.Task, mismatch state.Report) bool {
+	return mismatch.Status == types.TaskStatusFailed && (s.IsInlineStep(e, t) || s.OptionsOfTask(e, t).Forward.Declined)
 }
 
-// closureRetryDelay returns the delay after a worker has not found the closure of t.
-func closureRetryDelay(t *state.Task) types.Millis {
+// delayOfDecline returns the delay after a worker has not run t; see hasNotRun.
+func delayOfDecline(t *state.Task) types.Millis {
 	if t.Stalls() < QuickFunctionRetries {
 		return QuickRetryDelay + stallJitter(t)
 	}

@@ -72,6 +72,7 @@ func Advance(s *state.State, c *command.AdvanceFunction) (command.Result, *comma
 	if res.Advance.Receipts, rej = recordCalls(s, r, fn, c); rej != nil {
 		return command.Result{}, rej
 	}
+	rejectsOffer := onlyRejectsOffer(s, e, c)
 	if rej := changeCalls(s, r, c); rej != nil {
 		return command.Result{}, rej
 	}
@@ -81,13 +82,26 @@ func Advance(s *state.State, c *command.AdvanceFunction) (command.Result, *comma
 	if res.Advance.Entries = e.Function.Entries; !c.Partial && e.Function.Entries == c.Delivered() {
 		FireOverdueSleeps(s, e, true)
 	}
-	if after := s.TaskAt(e, c.Task.Serial); !after.Open() { // a stop was waiting only for this report
-		after = s.Tasks.Mut(after)
-		after.DoneLease, after.DoneIndex, res.Advance.Released = c.Lease, s.Index, true
-	} else if c.Then != command.ThenRun {
-		res.Advance.Released, rej = afterAdvance(s, e, c)
-	}
+	res.Advance.Released, rej = endOfReport(s, e, c, rejectsOffer)
 	return res, rej
+}
+
+// endOfReport reports whether the function's lease has ended after the calls of a report. The caller may change e.
+func endOfReport(s *state.State, e *state.Execution, c *command.AdvanceFunction, rejectsOffer bool) (released bool, rej *command.Rejection) {
+	switch fn := s.TaskAt(e, c.Task.Serial); {
+	case !fn.Open(): // a stop was waiting only for this report
+		fn = s.Tasks.Mut(fn)
+		fn.DoneLease, fn.DoneIndex = c.Lease, s.Index
+		return true, nil
+	case c.Then != command.ThenRun:
+		return afterAdvance(s, e, c)
+	case rejectsOffer:
+		if e.Function.Acted = c.Known; e.Function.Entries == c.Known && fn.Stalls() == 0 {
+			suspend(s, fn)
+			return true, nil
+		}
+	}
+	return false, nil
 }
 
 // completeLocal applies Done.
@@ -147,7 +161,8 @@ func applyNote(s *state.State, r *state.Run, n *command.CallNote, report *comman
 		return rej
 	}
 	switch x, f := r.E.Function, s.CallOf(t); {
-	case n.Kind == command.NoteAccepted: // see answerRequests
+	case n.Kind == command.NoteAccepted: // see also answerRequests
+		noteCaughtSignal(s, r.E, t, n.Reason, report.Known)
 	case n.Kind == command.NoteRejectedSignal && (f.Call.Kind == def.CallRequest || f.Call.Kind == def.CallCallback):
 		rejectPayload(s, r, t, n.Reason, report.Known)
 	case n.Kind == command.NoteRejectedSignal:

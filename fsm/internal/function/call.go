@@ -100,6 +100,9 @@ func makeCall(s *state.State, r *state.Run, c *command.Call, after uint32, fn *s
 	} else {
 		setCallInput(s, t, c, input)
 	}
+	if c.Expected != "" && c.Kind == def.CallSignal && build.IsFirstWait(c.Name, c.Ref) {
+		build.RecordSignalFields(s, r.P.Name, c.Name, c.Expected)
+	}
 	if c.Kind == def.CallCompensation {
 		registerCompensation(s, r.E, t, c)
 	}
@@ -150,7 +153,7 @@ func newReportedCall(s *state.State, r *state.Run, c *command.Call, input state.
 
 // optionsOfCall returns the options to store for a new call.
 func optionsOfCall(s *state.State, c *command.Call) *state.CallOptions {
-	o := state.CallOptions{Domain: c.Domain, Conflict: c.Conflict, Forward: state.ForwardCall{Location: c.Location}}
+	o := state.CallOptions{Domain: c.Domain, Conflict: c.Conflict, Forward: state.ForwardCall{Location: c.Location, Expected: c.Expected}}
 	if c.Kind.HasEffect() {
 		o.Key, o.Forward.RaiseErrors = c.Key, c.RaiseErrors
 	}

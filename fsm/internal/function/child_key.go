@@ -3,6 +3,7 @@ package function
 import (
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/internal/build"
 	"github.com/pawlhq/pawl/fsm/internal/flow"
 	"github.com/pawlhq/pawl/fsm/internal/render"
 	"github.com/pawlhq/pawl/fsm/internal/state"
@@ -119,6 +120,7 @@ func checkJoin(s *state.State, e *state.Execution, t *state.Task, holder *state.
 		s.Fragments.Mut(f).Call.Refused = true
 		return callConflict, "the calling execution has this key itself, so the call would start nothing; omit the key, or include a counter in it"
 	case !s.Since(state.JoinsCompareInputs) || startedWith(s, holder, input):
+	case e.ForwardOnly() && build.HasFirstInputButDefaults(s, holder, input):
 	case f.Call.Strict:
 		s.Fragments.Mut(f).Call.Refused = true
 		return callConflict, command.Join("execution ", holder.ID.String(), " has this key, but was started with another input; ",

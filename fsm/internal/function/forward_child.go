@@ -30,7 +30,9 @@ func noteChildEnd(s *state.State, e *state.Execution, t *state.Task, child *stat
 
 // resetFailure deletes the facts about the last failure of a call that is about to run again.
 func resetFailure(s *state.State, t *state.Task) {
-	flow.ChangeForwardCall(s, t, func(x *state.ForwardCall) { *x = state.ForwardCall{RaiseErrors: x.RaiseErrors, Location: x.Location} })
+	flow.ChangeForwardCall(s, t, func(x *state.ForwardCall) {
+		*x = state.ForwardCall{RaiseErrors: x.RaiseErrors, Location: x.Location, Expected: x.Expected, Declined: x.Declined, AcceptsLoss: x.AcceptsLoss}
+	})
 }
 
 // endedByDecision reports whether a terminal error, a cancellation or a time limit has ended an unsuccessful execution.

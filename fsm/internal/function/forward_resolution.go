@@ -21,8 +21,12 @@ import (
 func Resolutions(s *state.State, e *state.Execution, t *state.Task) []command.Resolution {
 	c, list := &s.CallOf(t).Call, []command.Resolution{command.ResolveResult, command.ResolveError}
 	switch {
+	case IsOverdueWait(s, e, t):
+		return []command.Resolution{command.ResolveError}
 	case !c.Kind.HasEffect():
 		return nil
+	case IsReplaceableResult(s, e, t):
+		return append(verdicts(s, e, t), command.ResolveResult)
 	case e.Over(t):
 		return verdicts(s, e, t)
 	case t.Place == state.PlaceLeased, t.Job != state.JobNone, c.Dropped, s.MustInterrupt(e, t), t.Place == state.PlaceWaiting && !t.IsParkedCall():
@@ -126,7 +130,7 @@ func ResolveCall(s *state.State, c *command.ResolveCall) (command.Result, *comma
 	e, t, rej := callToResolve(s, c)
 	if rej == nil && c.Action == command.ResolveResult {
 		check, needed := ResolvedResultCheck(s, c)
-		rej = command.FirstRejection(checkSuppliedResult(s, e, c.Result), checkResultProof(s, check, needed && !s.Scratch.DryRun), markSuppliedChild(s, e, t))
+		rej = command.FirstRejection(checkSuppliedResult(s, e, t, c.Result), checkResultProof(s, check, needed && !s.Scratch.DryRun), markSuppliedChild(s, e, t))
 	} else if rej == nil && c.Action == command.ResolveHappened && t != nil {
 		rej = markSuppliedChild(s, e, t)
 	}
@@ -135,6 +139,8 @@ func ResolveCall(s *state.State, c *command.ResolveCall) (command.Result, *comma
 		return command.Result{}, rej
 	case t == nil:
 		recordEarlierVerdict(s, s.Executions.Mut(s.Changing(e)), c.Serial, c.Action)
+	case e.Over(t) && c.Action == command.ResolveResult:
+		rej = replaceResult(s, e, t, state.RawData(c.Result))
 	case e.Over(t):
 		recordVerdict(s, s.Executions.Mut(s.Changing(e)), t, c.Action)
 	default:
@@ -142,7 +148,7 @@ func ResolveCall(s *state.State, c *command.ResolveCall) (command.Result, *comma
 		resolveOpenCall(s, r, t, c.Action, state.RawData(c.Result), c.Error)
 		flow.Leave(s, r)
 	}
-	return command.Result{Exec: c.Exec}, nil
+	return command.Result{Exec: c.Exec}, rej
 }
 
 // callToResolve checks a command against State. The attempt is nil for a call of an earlier round.
@@ -195,6 +201,8 @@ func refuseResolution(e *state.Execution, call string, action command.Resolution
 // callCondition describes the state that decides the Resolutions of a call.
 func callCondition(s *state.State, e *state.Execution, t *state.Task) string {
 	switch c := &s.CallOf(t).Call; {
+	case IsOverdueWait(s, e, t):
+		return "it waits for a signal that its code can read"
 	case !c.Kind.HasEffect():
 		return "it is a wait or a value, which has no effect"
 	case t.Status == types.TaskStatusCompleted:
@@ -235,11 +243,18 @@ func ResolvedResultCheck(s *state.State, c *command.ResolveCall) (registry.Schem
 // resolveOpenCall applies one of the Resolutions of an open attempt.
 func resolveOpenCall(s *state.State, r *state.Run, t *state.Task, action command.Resolution, result state.Data, message string) {
 	c := &s.CallOf(t).Call
+	if c.Kind == def.CallSignal {
+		deliverTimeout(s, r, t)
+		return
+	}
+	if action == command.ResolveAgain && c.Options().Forward.Declined {
+		flow.ChangeForwardCall(s, t, func(x *state.ForwardCall) { x.AcceptsLoss = true })
+	}
 	if IsParkedRepeat(r.E, t) && action != command.ResolveError { // The code now learns an outcome for this work.
 		if earlier, _ := RepeatedCall(s, r.E, t); action == command.ResolveResult && command.IsStepKind(c.Kind) {
 			flow.ChangeForwardCall(s, t, func(x *state.ForwardCall) { x.EarlierKey = earlier.Key })
 		}
-		dropEarlierCalls(s, r.E, func(earlier state.EarlierCall) bool { return repeats(c, earlier) })
+		dropEarlierCalls(s, r.E, repeatsOf(s, r.E, t))
 	}
 	switch action {
 	case command.ResolveResult:

@@ -49,6 +49,7 @@ func ContinueStalled(s *state.State, e *state.Execution, i state.Item) (again bo
 	next, done := WalkRecords(s, r.E, i.Serial, func(t *state.Task) {
 		switch {
 		case !t.Open(), i.Kind == ItemReleaseRepeats && !IsParkedRepeat(r.E, t):
+		case r.E.IsCall(t) && OfferUnreadable(s, r, t):
 		case !t.Child.IsZero():
 			below := state.Item{Kind: i.Kind, Exec: t.Child, Done: i.Done}
 			if _, own := flow.RunningChild(s, t); !own {

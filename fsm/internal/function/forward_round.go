@@ -5,6 +5,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/internal/build"
 	"github.com/pawlhq/pawl/fsm/internal/effects"
 	"github.com/pawlhq/pawl/fsm/internal/flow"
 	"github.com/pawlhq/pawl/fsm/internal/state"
@@ -73,6 +74,9 @@ func earlierCallOf(s *state.State, e *state.Execution, f *state.Fragment) (state
 	}
 	t := s.NewestAttempt(e, f)
 	c := state.EarlierCall{Call: flow.UncertainCall(s, t, state.UnknownOutcome), StepKey: o.Key, Digest: f.Call.Digest}
+	if s.Since(command.PayloadsAreDeclared) {
+		c.Essential = essentialInput(s, e, t)
+	}
 	c.Call.Exec = flow.AttemptWithChild(s, e, t).Child
 	if c.Call.Outcome = effects.OutcomeUnknown; happened || t.Status == types.TaskStatusCompleted {
 		c.Call.Outcome = effects.OutcomeCompleted
@@ -91,18 +95,41 @@ func isGuarded(c *state.CallInfo) bool {
 	return false
 }
 
-// repeats reports whether c has the step key or the arguments of an earlier call. Two different keys identify different work.
-func repeats(c *state.CallInfo, earlier state.EarlierCall) bool {
-	if key := c.Options().Key; key != "" && earlier.StepKey != "" {
-		return c.Name == earlier.Call.Name && key == earlier.StepKey
+// repeatsOf returns a test whether the call of t has the step key or the arguments of an earlier call. Two different keys
+// identify different work. A field that holds its default makes no difference, because a deployment may have added it.
+func repeatsOf(s *state.State, e *state.Execution, t *state.Task) func(state.EarlierCall) bool {
+	c := &s.CallOf(t).Call
+	var essential uint64
+	return func(earlier state.EarlierCall) bool {
+		switch key := c.Options().Key; {
+		case c.Name != earlier.Call.Name:
+			return false
+		case key != "" && earlier.StepKey != "":
+			return key == earlier.StepKey
+		case c.Digest == earlier.Digest:
+			return true
+		case earlier.Essential == 0 || key != earlier.StepKey && !command.IsStepKind(c.Kind):
+			return false
+		case essential == 0:
+			essential = essentialInput(s, e, t)
+		}
+		return essential == earlier.Essential
 	}
-	return c.Name == earlier.Call.Name && c.Digest == earlier.Digest
+}
+
+func essentialInput(s *state.State, e *state.Execution, t *state.Task) uint64 {
+	c := &s.CallOf(t).Call
+	return build.EssentialInput(s, build.InputSiteOf(s, c), state.RawData(ArgumentsOf(s, e, c, t)), 0)
 }
 
 // RepeatedCall returns a call of an earlier round that the call of t repeats. It prefers one with an unknown outcome.
 func RepeatedCall(s *state.State, e *state.Execution, t *state.Task) (call state.UncertainCall, found bool) {
+	if len(RoundOf(e).Earlier) == 0 || !isGuarded(&s.CallOf(t).Call) {
+		return call, false
+	}
+	repeats := repeatsOf(s, e, t)
 	for _, earlier := range RoundOf(e).Earlier {
-		if c := &s.CallOf(t).Call; repeats(c, earlier) && isGuarded(c) && call.Outcome != effects.OutcomeUnknown {
+		if repeats(earlier) && call.Outcome != effects.OutcomeUnknown {
 			call, found = earlier.Call, true
 		}
 	}

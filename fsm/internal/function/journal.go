@@ -2,7 +2,9 @@ package function
 
 import (
 	"github.com/pawlhq/pawl/fsm/command"
+	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
+	"github.com/pawlhq/pawl/fsm/internal/build"
 	"github.com/pawlhq/pawl/fsm/internal/flow"
 	"github.com/pawlhq/pawl/fsm/internal/state"
 	"github.com/pawlhq/pawl/fsm/types"
@@ -84,6 +86,9 @@ func RecordedCall(s *state.State, e *state.Execution, f *state.Fragment, t *stat
 		c.UnknownOutcome = c.Outcome != state.CallCompleted && (f.Call.IsUncertain(state.UnknownOutcome) || f.Call.Options().PartlyDone)
 		if e.ForwardOnly() {
 			x := f.Call.Options().Forward
+			if c.KeepsSignal = holdsBackTimeout(&f.Call, t); c.Outcome == state.CallCompleted && !f.Call.Kind.Immediate() {
+				c.ResultHistory = build.ResultHistory(s, e, f, false)
+			}
 			if t.Entry != 0 {
 				c.Ended, c.Clock = t.End, x.Clock
 			}
@@ -93,4 +98,42 @@ func RecordedCall(s *state.State, e *state.Execution, f *state.Fragment, t *stat
 		}
 	}
 	return c
+}
+
+// AddInput completes the description c of a forward-only function's call for code that compares payloads with its own types.
+func AddInput(s *state.State, e *state.Execution, f *state.Fragment, c *state.RecordedCall) {
+	if c.Outcome == state.CallCompleted && !c.Kind.Immediate() {
+		c.ResultHistory = build.ResultHistory(s, e, f, true)
+	}
+	t := s.TaskAt(e, f.ID.Serial)
+	if !c.Kind.HasEffect() && c.Kind != def.CallCompensation || t.Input.FullSize()+len(c.Output) > command.MaxPayload { // A page must fit in one message.
+		return
+	}
+	c.Input = expr.OnlyEncrypted(ArgumentsOf(s, e, &f.Call, t))
+	if c.Kind == def.CallChild || c.Kind == def.CallStart {
+		c.ChildKey = f.Call.Options().Key
+	}
+	var histories []byte
+	add := func(step string) {
+		if history := build.ArgumentHistory(s, e, f, step, true); history != "" {
+			histories = expr.SetKey(state.RawData(histories).Bytes(), step, []byte(history))
+		}
+	}
+	if c.Kind == def.CallCompensation || c.Kind == def.CallStep && c.Outcome == state.CallOpen {
+		add(c.Name)
+	}
+	if c.Kind == def.CallStep && c.CompensatedBy != "" && !f.Call.Replaced {
+		add(c.CompensatedBy)
+	}
+	c.ArgumentHistories = string(histories)
+}
+
+// ArgumentsOf returns the input that the code has passed to the call c, given one of its attempts.
+func ArgumentsOf(s *state.State, e *state.Execution, c *state.CallInfo, t *state.Task) []byte {
+	input := s.FullInput(e.ID, t.Input).Bytes()
+	if c.Kind == def.CallStart {
+		start, _ := expr.Get(input, "startWorkflow")
+		input, _ = expr.Get(start, "input")
+	}
+	return input
 }

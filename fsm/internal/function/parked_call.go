@@ -7,7 +7,6 @@ import (
 
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
-	"github.com/pawlhq/pawl/fsm/expr"
 	"github.com/pawlhq/pawl/fsm/internal/dispatch"
 	"github.com/pawlhq/pawl/fsm/internal/flow"
 	"github.com/pawlhq/pawl/fsm/internal/registry"
@@ -64,7 +63,7 @@ func CheckParkedResolution(s *state.State, c *command.ResolveParked) (state.Park
 	}
 	calls, rej := selectParkedCalls(s, c)
 	if t, _, found := firstParkedCall(s, &calls); found && len(c.Result) > 0 {
-		rej = checkParkedResult(s, c, s.ExecOf(t), s.CountParkedCalls(calls))
+		rej = checkParkedResult(s, c, t, s.CountParkedCalls(calls))
 	}
 	return calls, rej
 }
@@ -133,8 +132,8 @@ func firstParkedCall(s *state.State, x *state.ParkedCallRange) (t *state.Task, s
 	return t, sequence, found
 }
 
-// checkParkedResult checks the result for a number of calls, of which the first belongs to e.
-func checkParkedResult(s *state.State, c *command.ResolveParked, e *state.Execution, calls int) *command.Rejection {
+// checkParkedResult checks the result for a number of calls, of which t is the first.
+func checkParkedResult(s *state.State, c *command.ResolveParked, t *state.Task, calls int) *command.Rejection {
 	switch {
 	case calls > 1 && c.Ref != command.AllParkedCalls:
 		return command.Reject(command.Conflict, command.Itoa(int64(calls)), ` parked calls match; select one by its execution and reference name, `,
@@ -144,18 +143,7 @@ func checkParkedResult(s *state.State, c *command.ResolveParked, e *state.Execut
 	case calls > 1 && c.Exec.IsZero() && bytes.Contains(c.Result, []byte(`"***"`)): // Each execution may mask other fields.
 		return command.BadField("result", `has the placeholder "***"; provide the real value, or select one execution`)
 	}
-	return checkSuppliedResult(s, e, c.Result)
-}
-
-// checkSuppliedResult rejects a result with a masked value or a secret.
-func checkSuppliedResult(s *state.State, e *state.Execution, result []byte) *command.Rejection {
-	if name, found := expr.FindPlaceholder(result, s.MaskedFields(e)); found {
-		return command.BadField("result", "the masked field ", command.Quote(command.Truncate(name)), ` has the placeholder "***"; provide its real value`)
-	}
-	if path := expr.Restore(result, nil, nil).Unmatched; path != "" {
-		return command.BadField("result", "the field ", command.Quote(command.Truncate(path)), " refers to a secret, which a supplied result cannot do")
-	}
-	return nil
+	return checkSuppliedResult(s, s.ExecOf(t), t, c.Result)
 }
 
 // ParkedResultCheck returns the schema check of a supplied result. The calls that receive it have one task type.

@@ -118,29 +118,44 @@ func ReturnSignal(s *state.State, e *state.Execution, t *state.Task) bool {
 	}
 	putInbox(s, e, state.InboxMessages, f.Call.Signal, state.Message{At: t.End, Body: state.RawData(t.Output.Bytes()), Name: f.Call.Name, Request: returnRequest(s, e, &f.Call)})
 	c := &s.Fragments.Mut(f).Call
-	c.Signal, c.Reception = 0, nil
+	unreadable := c.Received().Unreadable
+	if c.Signal, c.Reception = 0, nil; unreadable != nil {
+		c.Reception = &state.Reception{Unreadable: unreadable}
+	}
 	return true
 }
 
-// rejectSignal fails the attempt that has received a malformed signal, and waits again until the same deadline.
+// rejectSignal fails the attempt that has received a malformed signal, and waits again until the same deadline. In a
+// forward-only function, the wait keeps that signal, and the note also withdraws a later timeout.
 func rejectSignal(s *state.State, r *state.Run, t *state.Task, reason string, known uint32) *command.Rejection {
 	f := s.CallOf(t)
 	switch {
 	case f.Call.Kind != def.CallSignal:
 		return command.BadField("notes.ref", "must name a wait for a signal if the kind is REJECTED_SIGNAL; ", command.Quote(t.Ref), " is another call")
-	case t.Status != types.TaskStatusCompleted || t.Entry == 0 || t.Entry > known: // a repeated report must not reject the next signal
+	case t.Entry == 0 || t.Entry > known: // a repeated report must not reject the next signal
+		return nil
+	case holdsBackTimeout(&f.Call, t):
+		withdrawTimeout(s, r, t)
+		return nil
+	case t.Status != types.TaskStatusCompleted:
 		return nil
 	}
 	if rej := AdmitCall(s, r.E, &command.Call{Kind: def.CallSignal}); rej != nil {
 		return rej
 	}
-	ReleaseSignalKeys(s, r.E, func(number uint32) bool { return number == f.Call.Signal })
-	s.Fragments.Mut(f).Call.Signal = 0
+	rejected := f.Call.Signal
+	offered := keepsSignals(s, r.E) && keepUnreadable(s, r.E, t, reason)
+	ReleaseSignalKeys(s, r.E, func(number uint32) bool { return number == rejected })
+	if s.Fragments.Mut(s.CallOf(t)).Call.Signal = 0; offered {
+		reopenWait(s, r, t)
+		return nil
+	}
 	t = s.Tasks.Mut(t)
 	t.Status, t.Reason, t.Updated = types.TaskStatusFailed, command.Truncate(command.Join("the function rejected the signal: ", reason)), s.Now
 	s.Bad.Put(t.ID, state.None{})
 	flow.EmitTask(s, command.TaskFailed, t)
 	AttemptAgain(s, r, t)
 	interruptCall(s, r, s.TaskAt(r.E, r.E.NextSerial-1), false)
+	listOverdueWait(s, r, s.NewestAttemptOf(r.E, t.Node.Fragment))
 	return nil
 }

@@ -79,12 +79,22 @@ func acceptSignal(s *state.State, c *command.Signal, proven bool) (command.Resul
 	if e, _ = s.Executions.Get(c.Exec); e.Received < number {
 		number = 0
 	}
-	flow.ChangeOptions(s, s.Executions.Mut(e), func(o *state.StartOptions) {
-		known := o.SignalKeys.Given()
-		o.SignalKeys = state.RawData(slices.Concat(known[max(0, len(known)-(MaxSignalKeys-1)*signalKeySize):], binary.BigEndian.AppendUint32(signalHash(s, c), number)))
-	})
+	storeSignalKey(s, s.Executions.Mut(e), binary.BigEndian.AppendUint32(signalHash(s, c), number))
 	return res, nil
 }
+
+// storeSignalKey adds a key, unless it is empty. The caller must be allowed to change e.
+func storeSignalKey(s *state.State, e *state.Execution, key []byte) {
+	if len(key) == 0 {
+		return
+	}
+	flow.ChangeOptions(s, e, func(o *state.StartOptions) {
+		known := o.SignalKeys.Given()
+		o.SignalKeys = state.RawData(slices.Concat(known[max(0, len(known)-(MaxSignalKeys-1)*signalKeySize):], key))
+	})
+}
+
+func numberOfKey(key []byte) uint32 { return binary.BigEndian.Uint32(key[signalHashSize:]) }
 
 // ReleaseSignalKeys deletes the keys of the selected signals, so that they can be sent again. The caller must be allowed to change e.
 func ReleaseSignalKeys(s *state.State, e *state.Execution, selected func(number uint32) bool) {
@@ -93,7 +103,7 @@ func ReleaseSignalKeys(s *state.State, e *state.Execution, selected func(number 
 	}
 	var remaining []byte
 	for key := range slices.Chunk(e.Options().SignalKeys.Given(), signalKeySize) {
-		if !selected(binary.BigEndian.Uint32(key[signalHashSize:])) {
+		if !selected(numberOfKey(key)) {
 			remaining = append(remaining, key...)
 		}
 	}

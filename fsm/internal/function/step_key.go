@@ -42,6 +42,8 @@ func admitStepKey(s *state.State, e *state.Execution, c *command.Call) *command.
 	switch f := repeatedCall(s, e, c); {
 	case c.Repeats != "" && namedByRepeats(s, e, c) == nil:
 		return command.BadField("calls.repeats", "execution ", e.ID.String(), " has no call ", command.Quote(c.Repeats), " with the same kind, name and key")
+	case e.ForwardOnly() && s.Since(command.PayloadsAreDeclared) && c.Repeats != "" && f == namedByRepeats(s, e, c):
+		// The worker has compared the arguments. The record may predate an optional field, and then has another digest.
 	case f != nil && f.Call.Digest != c.Digest && !c.IsPossibleRepeat():
 		return command.Reject(command.Conflict, "the call ", command.Quote(c.Ref), " has the key of ", command.Quote(s.TaskAt(e, f.ID.Serial).Ref),
 			", but other arguments; give different work a different key")

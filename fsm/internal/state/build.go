@@ -81,6 +81,7 @@ func (s *State) HasBuilds() bool { return s.Applications.Len() > 0 }
 type BuildCode struct {
 	Functions []command.BuildFunction
 	Steps     []BuildStep
+	Payloads  []command.PayloadFields
 }
 
 // BuildCodeFields encodes or decodes a row of the table BuildCode.
@@ -88,6 +89,7 @@ func BuildCodeFields(f *store.Codec, name *string, c *BuildCode) {
 	store.Str(f, 1, name)
 	store.List(f, 2, &c.Functions, (*command.BuildFunction).DeclaredFields)
 	store.List(f, 3, &c.Steps, (*BuildStep).fields)
+	store.List(f, 4, &c.Payloads, (*command.PayloadFields).Fields)
 }
 
 // CompareBuildFunctions orders functions by name, and then from the highest version to the lowest.

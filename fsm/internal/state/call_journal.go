@@ -8,7 +8,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/types"
 )
 
-// RecordedCall is the current state of a call, without its arguments.
+// RecordedCall is the current state of a call.
 type RecordedCall struct {
 	ID           uint32 // the serial of the first attempt
 	Ref, Name    string
@@ -47,6 +47,13 @@ type RecordedCall struct {
 	Arrival, DeliverAt uint32
 	Overtaken          bool         // as in CallInfo
 	Ended, Clock       types.Millis // only in a forward-only function; Clock is as in ForwardCall
+	// The remaining fields are set only in a forward-only function. The histories are JSON objects, or empty.
+	ResultHistory string
+	// KeepsSignal means that the wait has timed out although it keeps a signal that the code could not read.
+	KeepsSignal bool
+	// Input, ChildKey and ArgumentHistories are set only on request. The last maps each step that may still receive Input to its history.
+	Input                       []byte // read only
+	ChildKey, ArgumentHistories string
 }
 
 // CallOutcome is the state of a call as its function sees it.

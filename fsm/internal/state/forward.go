@@ -19,6 +19,8 @@ type ForwardRound struct {
 	// Registers and HasKeyedWork exclude each other; see function.admitForwardCall.
 	Registers, HasKeyedWork bool
 	Earlier                 []EarlierCall // at most MaxListedCalls, oldest first
+	// UnreadableWaits has the ids of the newest waits with UnreadableSignals, oldest first.
+	UnreadableWaits []uint32
 }
 
 func (x *ForwardRound) fields(f *store.Codec) {
@@ -28,6 +30,7 @@ func (x *ForwardRound) fields(f *store.Codec) {
 	f.Flag(4, &x.HasKeyedWork)
 	store.List(f, 5, &x.Earlier, (*EarlierCall).fields)
 	f.Flag(6, &x.Supplied)
+	store.Each(f, 7, &x.UnreadableWaits, store.Num)
 }
 
 // EarlierCall is a call of an earlier round whose outcome the code has not learned. Call.Outcome is the operator's
@@ -36,12 +39,15 @@ type EarlierCall struct {
 	Call    UncertainCall
 	StepKey string
 	Digest  uint64
+	// Essential is the build.EssentialInput of the call. It is 0 before command.PayloadsAreDeclared.
+	Essential uint64
 }
 
 func (c *EarlierCall) fields(f *store.Codec) {
 	f.Message(1, c.Call.fields)
 	store.Str(f, 2, &c.StepKey)
 	store.Num(f, 3, &c.Digest)
+	store.Num(f, 4, &c.Essential)
 }
 
 // ForwardCall holds the fields that only the call of a forward-only function has.
@@ -51,8 +57,11 @@ type ForwardCall struct {
 	Verdict     command.Resolution // ResolveHappened, ResolveNotHappened or 0
 	EarlierKey  string             // the idempotency key of the call of an earlier round that has done this work
 	Location    string             // as in command.Call
+	Expected    string             // as in command.Call
 	RaiseErrors bool
-	MustPark    bool // the last attempt has set command.FailTask.Park, and the call is not parked yet
+	// Declined means that the last failure had command.FailTask.Outdated, and AcceptsLoss that an operator has then run the call again.
+	Declined, AcceptsLoss bool
+	MustPark              bool // the last attempt has set command.FailTask.Park, and the call is not parked yet
 	// These flags describe the unsuccessful end of the call's last child; see function.noteChildEnd.
 	ChildDecided, ChildTerminated, ChildLeftNothing, ChildUnfinished bool
 }
@@ -69,4 +78,61 @@ func (x *ForwardCall) fields(f *store.Codec) {
 	store.Str(f, 208, &x.EarlierKey)
 	f.Flag(209, &x.MustPark)
 	store.Str(f, 210, &x.Location)
+	store.Str(f, 211, &x.Expected)
+	f.Flag(212, &x.Declined)
+	f.Flag(213, &x.AcceptsLoss)
+}
+
+// UnreadableSignals holds the signals of one wait that the code could not read. It is never changed in place.
+type UnreadableSignals struct {
+	Kept      []UnreadableSignal
+	Discarded uint32 // the number of signals that exceeded the limit of Kept
+	Reason    string // of the newest rejection
+	// Since is the time of the first rejection or of the withdrawn timeout, and NextOffer the time at which the code gets Kept again.
+	Since, NextOffer types.Millis
+	// Overdue means that the wait has stalled instead of timing out, and GivenUp that an operator has then let it time out.
+	Overdue, GivenUp bool
+	Caught           bool // the code has received an error instead of the signal that has ended the wait
+}
+
+// UnreadableSignal is a signal that a wait keeps.
+type UnreadableSignal struct {
+	Number  uint32 // in the inbox
+	Attempt uint32 // the serial of the failed attempt whose output is the payload
+	Key     string // its entry in StartOptions.SignalKeys, or ""
+	Offered bool   // it has returned to the inbox, and the wait has not rejected it since
+}
+
+func (x *UnreadableSignals) fields(f *store.Codec) {
+	store.List(f, 1, &x.Kept, func(k *UnreadableSignal, f *store.Codec) {
+		store.Num(f, 1, &k.Number)
+		store.Num(f, 2, &k.Attempt)
+		store.Str(f, 3, &k.Key)
+		f.Flag(4, &k.Offered)
+	})
+	store.Num(f, 2, &x.Discarded)
+	store.Str(f, 3, &x.Reason)
+	store.Signed(f, 4, &x.Since)
+	store.Signed(f, 5, &x.NextOffer)
+	f.Flag(6, &x.Overdue)
+	f.Flag(7, &x.GivenUp)
+	f.Flag(8, &x.Caught)
+}
+
+// Waiting returns the number of kept signals that are not in the inbox or with the code.
+func (x UnreadableSignals) Waiting() (n int) {
+	for _, kept := range x.Kept {
+		if !kept.Offered {
+			n++
+		}
+	}
+	return n
+}
+
+// Unreadable returns the unreadable signals of a wait, or the zero value.
+func (c *CallInfo) Unreadable() UnreadableSignals {
+	if c.Reception == nil || c.Reception.Unreadable == nil {
+		return UnreadableSignals{}
+	}
+	return *c.Reception.Unreadable
 }

@@ -215,10 +215,11 @@ func (x *InboxRequest) Execution() types.ExecID {
 	return x.Task.Exec
 }
 
-// Reception is the part of a CallInfo that only REQUEST, REPLY and CALLBACK calls have. It is never changed in place.
+// Reception is the part of a CallInfo that only replies and waits for messages have. It is never changed in place.
 type Reception struct {
 	Request           types.TaskID
 	Accepted, Replied bool
+	Unreadable        *UnreadableSignals // only for a signal
 	// The remaining fields belong to a callback.
 	Validated  bool
 	Handle     string
@@ -239,6 +240,7 @@ func (x *Reception) fields(f *store.Codec) {
 	store.List(f, 7, &x.Rejections, (*RejectedBody).fields)
 	f.Flag(8, &x.Dropped)
 	store.Num(f, 9, &x.DroppedAt)
+	store.Optional(f, 10, &x.Unreadable, (*UnreadableSignals).fields)
 }
 
 // Received returns the call's Reception, or the zero value.

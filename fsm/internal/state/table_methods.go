@@ -1288,6 +1288,51 @@ func (t *failFastTable) scan(r table.Range, k FailFastKey, yield func(FailFastKe
 }
 
 // Len returns the number of rows.
+func (t *fieldHistoryTable) Len() int { return table.Len(&t.Tree) }
+
+// Get returns the value of a key, and whether there is one.
+func (t *fieldHistoryTable) Get(k PayloadSite) (FieldHistory, bool) { return table.Get(&t.Tree, k) }
+
+// Has reports whether a key exists.
+func (t *fieldHistoryTable) Has(k PayloadSite) bool { return table.Has(&t.Tree, k) }
+
+// Rank returns the number of keys before k.
+func (t *fieldHistoryTable) Rank(k PayloadSite) int { return table.Rank(&t.Tree, k) }
+
+// Min returns the first row, and whether there is one.
+func (t *fieldHistoryTable) Min() (PayloadSite, FieldHistory, bool) { return table.Min(&t.Tree) }
+
+// Max returns the last row, and whether there is one.
+func (t *fieldHistoryTable) Max() (PayloadSite, FieldHistory, bool) { return table.Max(&t.Tree) }
+
+// All yields all rows in ascending order. The loop must not change the table.
+func (t *fieldHistoryTable) All() iter.Seq2[PayloadSite, FieldHistory] {
+	return func(yield func(PayloadSite, FieldHistory) bool) { t.scan(table.RangeAll, *new(PayloadSite), yield) }
+}
+
+// From is like All, but starts at k.
+func (t *fieldHistoryTable) From(k PayloadSite) iter.Seq2[PayloadSite, FieldHistory] {
+	return func(yield func(PayloadSite, FieldHistory) bool) { t.scan(table.RangeFrom, k, yield) }
+}
+
+// Backward is like All, in descending order.
+func (t *fieldHistoryTable) Backward() iter.Seq2[PayloadSite, FieldHistory] {
+	return func(yield func(PayloadSite, FieldHistory) bool) {
+		t.scan(table.RangeBackward, *new(PayloadSite), yield)
+	}
+}
+
+// Before is like All for the keys before k, in descending order.
+func (t *fieldHistoryTable) Before(k PayloadSite) iter.Seq2[PayloadSite, FieldHistory] {
+	return func(yield func(PayloadSite, FieldHistory) bool) { t.scan(table.RangeBefore, k, yield) }
+}
+
+//go:noinline
+func (t *fieldHistoryTable) scan(r table.Range, k PayloadSite, yield func(PayloadSite, FieldHistory) bool) {
+	table.Scan(&t.Tree, r, k, yield)
+}
+
+// Len returns the number of rows.
 func (t *fragmentTable) Len() int { return store.CountRecords(t.Records) }
 
 // Get returns the value of a key, and whether there is one.

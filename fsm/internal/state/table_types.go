@@ -80,7 +80,10 @@ type (
 	executionTable struct {
 		*store.Records[types.ExecID, Execution, *Execution]
 	}
-	failFastTable struct{ *store.Rows[FailFastKey, None] }
+	failFastTable     struct{ *store.Rows[FailFastKey, None] }
+	fieldHistoryTable struct {
+		*store.Rows[PayloadSite, FieldHistory]
+	}
 	fragmentTable struct {
 		*store.Records[types.TaskID, Fragment, *Fragment]
 	}

@@ -238,6 +238,8 @@ type buildTables struct {
 	Owners       ownerTable
 	Programs     programTable   // by command.Program.ID
 	BuildWork    buildWorkTable // the open executions that depend on each build
+
+	FieldHistories fieldHistoryTable
 }
 
 func (t *buildTables) enterBuilds(set *store.Set) {
@@ -247,6 +249,7 @@ func (t *buildTables) enterBuilds(set *store.Set) {
 	store.AddRows(set, 105, &t.Owners.Rows, compareCodeName, nameOwnerFields)
 	store.AddRows(set, 106, &t.BuildWork.Rows, compareBuildWork, buildWorkFields)
 	store.AddRows(set, 107, &t.Programs.Rows, cmp.Compare, programFields)
+	store.AddRows(set, 108, &t.FieldHistories.Rows, comparePayloadSites, fieldHistoryFields)
 }
 
 // entityTables holds the tables of entities.

@@ -94,3 +94,10 @@ func (v View) IsForwardOnly(id types.ExecID) bool {
 	e, ok := StateOf(v).Find(id)
 	return ok && e.ForwardOnly()
 }
+
+// ResultWarning describes a result that a command may supply although it differs from the declared type, or returns "".
+//
+//go:noinline
+func (v View) ResultWarning(c *command.ResolveCall) string {
+	return function.ResultWarning(StateOf(v), c)
+}

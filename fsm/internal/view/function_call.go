@@ -27,6 +27,8 @@ type CallQuery struct {
 	Protocol uint32
 	// OrderedInbox means that the worker follows RecordedCall.DeliverAt.
 	OrderedInbox bool
+	// Inputs adds the arguments and all field histories if the function is forward-only.
+	Inputs bool
 }
 
 // CallPage is a page of the calls of an execution, in the order in which they were made.
@@ -67,7 +69,7 @@ func (v View) Calls(q CallQuery) (CallPage, *command.Rejection) {
 	}
 	page, size, scanned := CallPage{Entries: e.Function.Entries, Rules: function.KnownRules(s, e)}, 0, 0
 	page.CodeOrder, page.Began = !flow.FollowsArrivalOrder(s, e), function.BeganAt(s, e)
-	page.FieldOrigins = dispatch.FieldOrigins(s, e)
+	page.FieldOrigins = dispatch.FieldOrigins(s, e, q.Inputs)
 	attempt := store.Peek(s.Tasks.Records, (*state.Task).Result)
 	for id, f := range s.Fragments.From(types.TaskID{Exec: e.ID, Serial: q.From}) {
 		if id.Exec != e.ID {
@@ -77,23 +79,37 @@ func (v View) Calls(q CallQuery) (CallPage, *command.Rejection) {
 		if t.Retried || e.ForwardOnly() && t.Entry > q.AboveEntry { // Task.Result omits the time.
 			t = s.NewestAttempt(e, f)
 		}
-		if q.AboveEntry == 0 || t.Entry > q.AboveEntry {
-			size += callOverhead + len(t.Ref) + len(f.Call.Name) + len(f.Call.RecordedKey()) + len(t.Reason) + t.Output.Size() + callOverhead*len(f.Call.Branch.Path)
+		var c state.RecordedCall
+		selected := q.AboveEntry == 0 || t.Entry > q.AboveEntry
+		if selected {
+			c = v.recordedCall(e, f, t, q)
+			size += callOverhead + len(t.Ref) + len(f.Call.Name) + len(c.Key) + len(t.Reason) + t.Output.Size() + callOverhead*len(c.Branch) +
+				len(c.ResultHistory) + len(c.Input) + len(c.ChildKey) + len(c.ArgumentHistories)
 		}
 		if scanned++; scanned > maxCallScan || size > CallPageBytes && len(page.Calls) > 0 {
 			page.Next = id.Serial
 			break
 		}
-		if q.AboveEntry != 0 && t.Entry <= q.AboveEntry {
-			continue
+		if selected {
+			page.Calls = append(page.Calls, c)
 		}
-		c := function.RecordedCall(s, e, f, t)
-		if q.Masked && c.Output != nil {
-			c.Output = render.Masked(StateOf(v), e, c.Output)
-		}
-		page.Calls = append(page.Calls, c)
 	}
 	return page, nil
+}
+
+func (v View) recordedCall(e *state.Execution, f *state.Fragment, t *state.Task, q CallQuery) state.RecordedCall {
+	s := StateOf(v)
+	c := function.RecordedCall(s, e, f, t)
+	if q.Inputs && e.ForwardOnly() {
+		function.AddInput(s, e, f, &c)
+	}
+	if q.Masked && c.Output != nil {
+		c.Output = render.Masked(s, e, c.Output)
+	}
+	if q.Masked && c.Input != nil {
+		c.Input = render.Masked(s, e, c.Input)
+	}
+	return c
 }
 
 // refuseUnorderedReplay rejects the read of a worker that would ignore RecordedCall.DeliverAt.

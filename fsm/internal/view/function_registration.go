@@ -77,3 +77,18 @@ func (v View) Triggers(function string) (list []trigger.TriggerInfo) {
 func (v View) DeclaresNewFields(c *command.RegisterFunction) bool {
 	return build.DeclaresNewFields(StateOf(v), c)
 }
+
+// ChangesFields reports whether a valid command would change State.
+//
+//go:noinline
+func (v View) ChangesFields(c *command.DeclareFields) bool {
+	return deploy.ChangesFields(StateOf(v), c)
+}
+
+// RemovedFunctions returns the forward-only functions that the deployed version of some code serves, and that the code lacks.
+// connected lists the programs of the connected workers.
+//
+//go:noinline
+func (v View) RemovedFunctions(code command.Program, connected []command.Program) []string {
+	return deploy.RemovedFunctions(StateOf(v), code, connected)
+}

@@ -90,6 +90,7 @@ func (v View) DecryptCalls(page *CallPage, open func(name, sealed string) (strin
 	}
 	for i := range page.Calls {
 		page.Calls[i].Output = expr.Fill(page.Calls[i].Output, get)
+		page.Calls[i].Input = expr.Fill(page.Calls[i].Input, get)
 	}
 	return err
 }

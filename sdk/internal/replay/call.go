@@ -58,6 +58,7 @@ type Future struct {
 	gaveUp        bool    // a waiter has given up on it at least once
 	polledAt      uint64  // the machine's serial at the last call of Ready, or 0
 	minOrder      uint64  // the highest delivered order when the code last continued without this result
+	listedAsBad   bool    // the server gets a note that the signal does not fit its type
 	actedOn       bool    // the signal does not fit its type, and the code has made an effect since
 	reader        *branch // the first branch that saw the result
 	readerEffects int     // reader.effects at that time

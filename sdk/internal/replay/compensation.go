@@ -53,7 +53,7 @@ func (m *Machine) registerDeclared(f *Future) {
 		call.Replaces = f.record.Ref
 	}
 	// After a success, the older code may have registered the same step with other arguments.
-	options := &Options{Was: f.options.CompensationWas, Strict: f.record.Outcome != apiv1.RecordedCall_COMPLETED}
+	options := &Options{Was: f.options.CompensationWas, Arguments: f.options.Arguments, Strict: f.record.Outcome != apiv1.RecordedCall_COMPLETED}
 	m.makeCall(&Future{call: call, options: options, scope: f.scope, source: f, implicit: true})
 }
 

@@ -16,6 +16,7 @@ const (
 	CodeMismatch                        // the code does not fit the records, but another worker's code may
 	RejectedSignal                      // the function must be replayed without a signal
 	Ambiguous                           // like CodeMismatch, but the calls before the fault are valid
+	NeedsInputs                         // the function must be replayed with Config.HasInputs
 )
 
 type fault struct {
@@ -75,7 +76,7 @@ func (m *Machine) StallAfterError(body *Future, reason string) {
 // keeps the notes and the instant calls up to the last registration, so that the server can compensate without the code.
 // It discards replies, because the fixed code may answer differently.
 func (m *Machine) Salvage() bool {
-	if m.blocked || m.FaultKind() == CodeMismatch {
+	if m.blocked || m.FaultKind() == CodeMismatch || m.FaultKind() == NeedsInputs {
 		return false
 	}
 	if !m.salvaged {

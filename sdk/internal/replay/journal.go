@@ -33,7 +33,7 @@ func (j *journal) Update(calls []*apiv1.RecordedCall) {
 		if r := j.open[c.Ref]; r != nil {
 			r.Id, r.Outcome, r.Entry, r.Output, r.Reason, r.Arrival = c.Id, c.Outcome, c.Entry, c.Output, c.Reason, c.Arrival
 			r.Request, r.Unvalidated, r.UnknownOutcome, r.Refused, r.SameAs = c.Request, c.Unvalidated, c.UnknownOutcome, c.Refused, c.SameAs
-			r.Overtaken = c.Overtaken
+			r.Overtaken, r.ResultHistory, r.KeepsSignal = c.Overtaken, c.ResultHistory, c.KeepsSignal
 			j.close(r)
 		} else if c.Kind == kindCancellation {
 			j.size++

@@ -47,6 +47,8 @@ type Config struct {
 	Dropped []string
 	// Changed is called for the first call that gets the record of a call with other arguments.
 	Changed func(ref string)
+	// HasInputs means that the records were read with their inputs. Otherwise a run that needs them ends with NeedsInputs.
+	HasInputs bool
 	// Trace makes the machine remember its calls for Differs.
 	Trace bool
 	// Offline is set for the replay of a recording.

@@ -19,6 +19,10 @@ type Options struct {
 	NotStrict bool
 	// Validate returns an error if the result of a request wait or a callback does not fit its type. It must not panic.
 	Validate func(output string) error
+	// Renamed returns the reason why the code would misread that result, or "". It is set together with Validate.
+	Renamed func(*apiv1.RecordedCall) string
+	// Arguments returns the declaration of the call's input, with its defaults. It may be nil.
+	Arguments func() any
 	// AutoReply answers a request with null when the code reads it.
 	AutoReply bool
 }
@@ -55,7 +59,7 @@ func (m *Machine) match(f *Future) bool {
 		m.handles[f.call.Key] = true
 	}
 	m.unverified = append(m.unverified, callSite{future: f, position: m.position, afterEnd: m.reachedEnd()})
-	var same, candidate, taken *record
+	var same, extended, candidate, taken *record
 	for i := -1; i < len(f.options.Was); i++ {
 		g := m.groups[groupKey{f.name(i), f.call.Kind}]
 		if g == nil {
@@ -63,9 +67,13 @@ func (m *Machine) match(f *Future) bool {
 		}
 		m.declare(g, f.call.Kind)
 		same, candidate = older(same, m.byIdentity(g, f.call)), older(candidate, m.byPlace(g, f.call.Kind))
+		extended = older(extended, m.byDefaults(g, f))
 		if list := g.taken[f.call.Digest]; len(list) > 0 {
 			taken = older(taken, list[0])
 		}
+	}
+	if extended != nil && older(same, extended) == extended {
+		same, extended.Digest = extended, f.call.Digest // The later checks treat the record as equal.
 	}
 	switch same = m.preferOptional(f, same); {
 	case taken != nil && older(same, taken) == taken && m.revoke(taken):

@@ -59,6 +59,10 @@ func (m *Machine) validate(r *record) bool {
 	if r.Unvalidated = false; r.Outcome != apiv1.RecordedCall_COMPLETED {
 		return true
 	}
+	if problem := r.future.options.Renamed(r.RecordedCall); problem != "" {
+		m.mismatch(problem)
+		return true
+	}
 	if err := r.future.options.Validate(r.Output); err != nil {
 		m.notes = append(m.notes, &apiv1.CallNote{Ref: r.Ref, Kind: apiv1.CallNote_REJECTED_SIGNAL, Reason: err.Error()})
 		r.Outcome, r.Entry, r.Output, r.Request = apiv1.RecordedCall_OPEN, 0, "", ""

@@ -182,8 +182,12 @@ func (m *Machine) CheckConsumedMessages() {
 }
 
 // NoteBadSignal notes that the current branch has received an error because the signal of f does not fit its type.
-func (m *Machine) NoteBadSignal(f *Future) {
+// reason is empty if the error is a timeout after such a signal.
+func (m *Machine) NoteBadSignal(f *Future, reason string) {
 	b := m.current
+	if reason != "" && m.forwardOnly() && !f.listedAsBad {
+		f.listedAsBad, m.notes = true, append(m.notes, &apiv1.CallNote{Ref: f.record.Ref, Kind: apiv1.CallNote_ACCEPTED, Reason: reason})
+	}
 	f.actedOn = f.actedOn || f.reader != b || f.readerEffects != b.effects
 	b.badSignals = append(b.badSignals, f)
 }

@@ -116,7 +116,7 @@ func (m *Machine) verifyPlace(f *Future) string {
 	}
 	if m.isStrict(f) {
 		return fmt.Sprintf("the function calls the strict step %s with other arguments than the recorded call %s; restore the arguments, "+
-			"guard the change with Since, or add Dropped(%q) to the function if the recorded call was removed", f.call.Name, r.Ref, r.Name)
+			"guard the change with Since, or add Dropped(%q) to the function if the recorded call was removed%s", f.call.Name, r.Ref, r.Name, changedField(f, r))
 	}
 	for _, other := range [...]*record{skipRemoved(r.previous, backward), skipRemoved(r.next, forward), r.group.live.firstUnused()} {
 		if other != nil && other.future == nil {

@@ -12,18 +12,6 @@ var failures = []Failure{
 
 	// The family releases.
 
-	// A renamed field of a recorded result gets its default, so the order loses its discount.
-	{Name: "renamed-result-field", Family: "releases", Rule: "wrong amount", Feature: "payment without the renamed field of a result"},
-	// A renamed field of a signal gets its default, so the order loses its tip.
-	{Name: "renamed-signal-field", Family: "releases", Rule: "wrong amount", Feature: "payment without the renamed field of a signal"},
-	// A renamed field of a remote step's argument gets its default, so the order pays nothing.
-	{Name: "renamed-argument-field", Family: "releases", Rule: "wrong amount", Feature: "payment without the renamed field of an argument"},
-	// An old worker ignores an argument that newer code has added, so the order loses its coupon.
-	{Name: "dropped-new-argument", Family: "releases", Rule: "wrong amount", Feature: "payment by an old worker without the new argument"},
-	// A new optional field in a step's argument stalls the orders that have already called the step.
-	{Name: "new-optional-argument", Family: "releases", Rule: "needless stall", Feature: "recorded call without a new optional field"},
-	// A signal that does not fit its type is discarded, so a shipped order times out and is refunded.
-	{Name: "unreadable-signal", Family: "releases", Rule: "false timeout", Feature: "signal without a newly required field"},
 	// The stall after a replaced payment step advises dropped, which makes a paid order pay again.
 	{Name: "replaced-step-pays-twice", Family: "releases", Rule: "duplicate payment", Feature: "replaced step that was dropped as advised"},
 	// The retries of another service's step stay on its broken build, and no printed command moves them.

@@ -38,8 +38,8 @@ func commandRequirement(body fsm.Body) (q *requirement, name string) {
 		return &registerFunction, def.FunctionQueue(c.Name, c.Version)
 	case *fsm.SetStepDefaults:
 		return &registerFunction, c.Name
-	case *fsm.RegisterBuild:
-		return &registerFunction, "" // checkBuild checks the names
+	case *fsm.RegisterBuild, *fsm.DeclareFields:
+		return &registerFunction, "" // checkCommand checks the names
 	case *fsm.SetTriggers:
 		return triggerRequirement(c.MayChange), c.Function
 	case *fsm.PublishEvent:
@@ -110,6 +110,10 @@ func (g *Gate) checkCommand(req *Request, rs *access.Rules, body fsm.Body) error
 		}
 	case *fsm.RegisterBuild:
 		if err := g.checkBuild(req, rs, c); err != nil {
+			return err
+		}
+	case *fsm.DeclareFields:
+		if err := g.checkPayloadFields(req, rs, c); err != nil {
 			return err
 		}
 	case *fsm.IssueToken:

@@ -184,3 +184,33 @@ func DeclaredNames(c *fsm.RegisterBuild) (functions, steps []string) {
 	}
 	return functions, steps
 }
+
+// checkPayloadFields refuses declarations unless the caller may register each of their steps and functions.
+func (g *Gate) checkPayloadFields(req *Request, rs *access.Rules, c *fsm.DeclareFields) error {
+	for i := range c.Payloads {
+		for _, queue := range queuesOfPayload(c.Build, &c.Payloads[i]) {
+			if err := g.evaluate(req, rs, &registerFunction, queue); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// MayDeclare reports whether checkPayloadFields would accept a declaration. Unlike that check, it records no denial.
+func (g *Gate) MayDeclare(ctx context.Context, build string, p *fsm.PayloadFields) bool {
+	return g.Allows(ctx, access.DefinitionWrite, "") ||
+		!slices.ContainsFunc(queuesOfPayload(build, p), func(queue string) bool { return !g.Allows(ctx, access.TaskWork, queue) })
+}
+
+// queuesOfPayload returns the queue of a declaration's step or function, and its queue in the build if there is one.
+func queuesOfPayload(build string, p *fsm.PayloadFields) []string {
+	name := p.Name
+	if p.Version != 0 {
+		name = def.FunctionQueue(p.Name, p.Version)
+	}
+	if build == "" {
+		return []string{name}
+	}
+	return []string{name, string(fsm.BuildQueue(build, fsm.Queue(name)))}
+}

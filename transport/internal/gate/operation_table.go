@@ -137,6 +137,7 @@ func definitionOperations() []Operation {
 			rpc.IntegrationServiceListProcedure, rpc.ListenerServiceGetProcedure, rpc.ListenerServiceListProcedure,
 			rpc.QueueServiceListProcedure, rpc.QueueServiceGetProcedure, DemandRoute, rpc.RetentionServiceListProcedure,
 			rpc.ScheduleServiceGetProcedure, rpc.ScheduleServiceListProcedure, rpc.ScheduleServiceNextProcedure, rpc.FunctionServiceTriggersProcedure,
+			rpc.FunctionServiceRemovedProcedure,
 			rpc.SchemaServiceGetProcedure, rpc.SchemaServiceListProcedure, rpc.SchemaServiceCheckProcedure,
 			rpc.SettingServiceListSecretsProcedure, rpc.SettingServiceListVariablesProcedure, rpc.WorkerServiceListProcedure,
 			rpc.DefinitionServiceHistoryProcedure, rpc.PolicyServiceListProcedure, rpc.PolicyServiceGetProcedure),

@@ -30,6 +30,11 @@ func (b *builds) Register(ctx context.Context, req *apiv1.RegisterBuildRequest) 
 	if err != nil {
 		return nil, err
 	}
+	declare := &fsm.DeclareFields{Build: c.Build, Payloads: append(functionPayloads(req.Functions...), stepPayloads(req.Steps)...)}
+	more, err := declarePayloads(ctx, b.node, declare)
+	if unchecked = append(unchecked, more...); err != nil {
+		return nil, err
+	}
 	info, rej := v.Build(c.Build)
 	if rej != nil {
 		return nil, wire.ReadError(rej)
@@ -39,7 +44,7 @@ func (b *builds) Register(ctx context.Context, req *apiv1.RegisterBuildRequest) 
 		res.Warnings = append(res.Warnings, noShareWarning(&info))
 	}
 	if len(unchecked) > 0 {
-		res.Warnings = append(res.Warnings, "the worker declares too many fields, so Pawl cannot detect a renamed field of "+listNames(unchecked))
+		res.Warnings = append(res.Warnings, uncheckedWarning(unchecked))
 	}
 	for i := range c.Functions {
 		for _, ignored := range ignoredSettings(v, req.Functions[i].GetSettings(), &c.Functions[i].RegisterFunction) {

@@ -39,6 +39,11 @@ func (f *functions) Register(ctx context.Context, req *apiv1.RegisterFunctionReq
 	if supported {
 		res.Protocol = fsm.FunctionProtocol
 	}
+	if req.Protocol != 0 { // A client that only starts the function may have any code.
+		if _, err := declarePayloads(ctx, f.node, &fsm.DeclareFields{Domain: register.Domain, Payloads: functionPayloads(req)}); err != nil {
+			return nil, err
+		}
+	}
 	if err := f.reportSettings(ctx, req.Settings, register, res); err != nil {
 		return nil, err
 	}
@@ -115,7 +120,7 @@ func (f *functions) Calls(ctx context.Context, req *apiv1.ListCallsRequest) (*ap
 	if err != nil {
 		return nil, err
 	}
-	page, rej := v.Calls(fsm.CallQuery{Exec: id, From: req.From, Masked: true})
+	page, rej := v.Calls(fsm.CallQuery{Exec: id, From: req.From, Masked: true, Inputs: req.Inputs})
 	if rej != nil {
 		return nil, wire.ReadError(rej)
 	}

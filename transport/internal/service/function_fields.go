@@ -2,7 +2,6 @@ package service
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"strings"
 
@@ -10,6 +9,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/def"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/transport/internal/node"
+	"github.com/pawlhq/pawl/transport/internal/wire"
 )
 
 // maxBuildFieldBytes limits the field declarations in one registration of a build, so that they cannot make the command too large.
@@ -24,14 +24,8 @@ func (f *functions) declareFields(ctx context.Context, req *apiv1.RegisterFuncti
 	if supported, err := f.node.Gate.HasVersion(ctx, fsm.FieldsAreDeclared); !supported {
 		return err
 	}
-	usable := func(fields string) string {
-		if len(fields) > fsm.MaxFieldDeclaration || !json.Valid([]byte(fields)) {
-			return ""
-		}
-		return fields
-	}
-	if c.InputFields = usable(req.InputFields); req.Entity != "" {
-		c.StateFields, c.StateVersion = usable(req.StateFields), req.StateVersion
+	if c.InputFields = wire.UsableFields(req.InputFields, fsm.MaxFieldDeclaration); req.Entity != "" {
+		c.StateFields, c.StateVersion = wire.UsableFields(req.StateFields, fsm.MaxFieldDeclaration), req.StateVersion
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -46,7 +47,14 @@ func (f *functions) RegisterSteps(ctx context.Context, req *apiv1.RegisterStepsR
 			d.Warning = totalTimeoutWarning(req.Steps[i])
 		}
 	}
-	return res, nil
+	declare := &fsm.DeclareFields{Domain: domain, Program: fsm.TruncateTo(req.Program, fsm.MaxName), Payloads: stepPayloads(req.Steps)}
+	unchecked, err := declarePayloads(ctx, f.node, declare)
+	for _, d := range res.Declarations {
+		if d.Warning == "" && slices.Contains(unchecked, d.Name) {
+			d.Warning = uncheckedWarning([]string{d.Name})
+		}
+	}
+	return res, err
 }
 
 // stepCommands validates the options of steps.

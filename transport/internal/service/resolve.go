@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"time"
 
@@ -25,7 +26,7 @@ func (x *executions) Resolve(ctx context.Context, req *apiv1.ResolveCallRequest)
 	if task, err := fsm.ParseID(req.Call); err == nil && task.Exec == id {
 		body.Ref, body.Serial = "", task.Serial
 	}
-	warning := x.referenceWarning(ctx, body) // The command itself may end the round.
+	warning, problem := x.referenceWarning(ctx, body), x.resultWarning(ctx, body) // The command itself may end the round.
 	var out fsm.Outcome
 	if req.DryRun {
 		out, err = x.node.DryRun(ctx, body)
@@ -35,7 +36,18 @@ func (x *executions) Resolve(ctx context.Context, req *apiv1.ResolveCallRequest)
 	if err != nil {
 		return nil, err
 	}
-	return &apiv1.ResolveCallResponse{Position: out.Position.String(), Warning: warning}, nil
+	return &apiv1.ResolveCallResponse{Position: out.Position.String(), Warning: warning, ResultProblem: problem}, nil
+}
+
+// resultWarning returns a warning if a command supplies a result that differs from the declared type.
+func (x *executions) resultWarning(ctx context.Context, c *fsm.ResolveCall) string {
+	if !json.Valid(c.Result) {
+		return ""
+	}
+	if v, err := x.node.View(ctx, nil); err == nil {
+		return v.ResultWarning(c)
+	}
+	return ""
 }
 
 // referenceWarning returns a warning if a command names its call by a reference name that an earlier round may have
@@ -86,7 +98,7 @@ func remedyOf(r *fsm.Reason) *apiv1.Remedy {
 	}
 	m := &apiv1.Remedy{
 		ExecutionId: r.Task.Exec.String(), Definition: x.Definition, Call: x.Call, Name: x.Name, Retry: x.Retry,
-		IdempotencyKey: x.Key, Error: wire.ValidText(string(x.Error)),
+		IdempotencyKey: x.Key, Error: wire.ValidText(string(x.Error)), ResultShape: x.ResultShape,
 	}
 	if !x.CallID.IsZero() {
 		m.CallId = x.CallID.String()

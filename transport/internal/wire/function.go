@@ -5,6 +5,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/expr"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
@@ -84,6 +85,9 @@ func commandCall(x *apiv1.NewCall) (c fsm.Call, err error) {
 	if x.Conflict < apiv1.NewCall_JOIN || x.Conflict > apiv1.NewCall_FAIL_IF_RUNNING {
 		return c, BadField("calls.conflict", "must be JOIN, FAIL or FAIL_IF_RUNNING")
 	}
+	if x.Kind == apiv1.CallKind_CALL_KIND_SIGNAL || x.Kind == apiv1.CallKind_CALL_KIND_CALLBACK {
+		c.Expected = UsableFields(x.Fields, fsm.MaxPayloadFields)
+	}
 	if x.Until != nil { // a deadline before the epoch has passed too
 		c.Until = fsm.Millis(max(1, x.Until.AsTime().UnixMilli()))
 	}
@@ -127,6 +131,10 @@ func Call(c *fsm.RecordedCall) *apiv1.RecordedCall {
 		Outcome: apiv1.RecordedCall_Outcome(c.Outcome), Reason: ValidText(c.Reason), Compensation: c.Compensation,
 		CompensatedBy: c.CompensatedBy, ChangedArguments: c.ChangedArguments, Cleanup: c.Cleanup, Unvalidated: c.Unvalidated, Inline: c.Inline,
 		Branch: Branch(c.Branch), Strict: c.Strict, Key: c.Key, UnknownOutcome: c.UnknownOutcome, Refused: c.Refused,
+		ResultHistory: c.ResultHistory, KeepsSignal: c.KeepsSignal, ChildKey: c.ChildKey, ArgumentHistories: c.ArgumentHistories,
+	}
+	if c.Input != nil {
+		m.Input = Text(c.Input)
 	}
 	if !c.Request.IsZero() {
 		m.Request = c.Request.String()
@@ -176,4 +184,12 @@ func Branch(path []fsm.BranchLevel) (levels []*apiv1.BranchLevel) {
 		levels = append(levels, &apiv1.BranchLevel{Id: l.ID, OpenedAfter: l.OpenedAfter, Item: l.Item, Items: l.Items, StartedAfter: l.StartedAfter})
 	}
 	return levels
+}
+
+// UsableFields returns a field declaration, or "" if it is too large or not JSON. A worker can run without its declarations.
+func UsableFields(declaration string, limit int) string {
+	if declaration == "" || len(declaration) > limit || expr.Check([]byte(declaration)) != nil {
+		return ""
+	}
+	return declaration
 }

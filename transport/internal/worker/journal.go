@@ -57,6 +57,7 @@ func (ws *workStream) readCalls(ctx context.Context, r *apiv1.Report) (*apiv1.Jo
 	}
 	page, rej := v.Calls(fsm.CallQuery{
 		Exec: v.ReplayedExecution(id.Exec), From: read.GetFrom(), AboveEntry: read.GetAboveEntry(), Protocol: max(1, read.GetProtocol()), OrderedInbox: read.GetOrderedInbox(),
+		Inputs: read.GetInputs(),
 	})
 	if rej != nil {
 		return nil, fsm.Position{}, rej

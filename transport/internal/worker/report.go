@@ -119,3 +119,12 @@ func copyLease(fail *fsm.FailTask, report fsm.Body) bool {
 	}
 	return true
 }
+
+// omitUnsupportedFields deletes the field declarations of a report while older nodes cannot read them.
+func omitUnsupportedFields(n *node.Node, report *fsm.AdvanceFunction) {
+	for i := range report.Calls {
+		if c := &report.Calls[i]; c.Expected != "" && n.Gate.StateVersion() < fsm.PayloadsAreDeclared {
+			c.Expected = ""
+		}
+	}
+}

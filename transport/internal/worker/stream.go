@@ -282,7 +282,7 @@ func (ws *workStream) body(r *apiv1.Report) (fsm.Body, error) {
 		f := what.Fail
 		return &fsm.FailTask{Task: id, Lease: lease, Reason: f.GetReason(), Terminal: f.GetTerminal(), CodeMismatch: CodeMismatch(ws.node, f.GetCodeMismatch()),
 			Output: wire.Payload(f.GetOutput()), Worker: ws.worker, RetryAfter: RetryAfter(ws.node, f.GetRetryAfterMillis()), UnusableResult: UnusableResult(ws.node, f),
-			Park: requestsParking(ws.node, f)}, nil
+			Park: requestsParking(ws.node, f), Outdated: f.GetOutdated() && ws.node.Gate.StateVersion() >= fsm.PayloadsAreDeclared}, nil
 	case *apiv1.Report_Progress:
 		p := what.Progress
 		return &fsm.ProgressTask{Task: id, Lease: lease, Output: wire.Payload(p.GetOutput()),
@@ -297,6 +297,7 @@ func (ws *workStream) body(r *apiv1.Report) (fsm.Body, error) {
 			return nil, err
 		}
 		ws.markOwnSteps(c)
+		omitUnsupportedFields(ws.node, c)
 		return c, nil
 	}
 	return nil, wire.BadField("reports", "one of complete, fail, progress, extend, return, advance, read is required")

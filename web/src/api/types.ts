@@ -28,6 +28,7 @@ export interface Calls {
   'Function.Register': [RegisterFunctionRequest, RegisterFunctionResponse]
   'Function.RegisterSteps': [RegisterStepsRequest, RegisterStepsResponse]
   'Function.Triggers': [ListTriggersRequest, ListTriggersResponse]
+  'Function.Removed': [ListRemovedFunctionsRequest, ListRemovedFunctionsResponse]
   'Function.Features': [ListFeaturesRequest, ListFeaturesResponse]
   'Function.Calls': [ListCallsRequest, ListCallsResponse]
   'Build.Register': [RegisterBuildRequest, RegisterBuildResponse]
@@ -244,10 +245,11 @@ export type UncertainCallKind = 'KIND_UNSPECIFIED' | 'UNKNOWN_OUTCOME' | 'ASSUME
 export type UncertainCallOutcome = 'OUTCOME_UNSPECIFIED' | 'COMPLETED' | 'UNKNOWN' | 'POSSIBLY_UNDONE'
 export type CallKind = 'CALL_KIND_UNSPECIFIED' | 'CALL_KIND_STEP' | 'CALL_KIND_TASK' | 'CALL_KIND_CHILD' | 'CALL_KIND_START' | 'CALL_KIND_SLEEP' | 'CALL_KIND_SIGNAL' | 'CALL_KIND_VALUE' | 'CALL_KIND_STATE' | 'CALL_KIND_COMPENSATION' | 'CALL_KIND_CANCELLATION' | 'CALL_KIND_REQUEST' | 'CALL_KIND_REPLY' | 'CALL_KIND_CALLBACK' | 'CALL_KIND_SEND'
 export type FunctionRules = 'FUNCTION_RULES_UNSPECIFIED' | 'FUNCTION_RULES_V0_3' | 'FUNCTION_RULES_V0_4' | 'FUNCTION_RULES_V0_6'
-export interface RegisterFunctionRequest { name?: string; version?: number; protocol?: number; triggers?: TriggerList; requests?: RequestDeclaration[]; entity?: string; tool?: ToolDeclaration; strict?: boolean; domain?: string; forwardOnly?: boolean; settings?: FunctionSettings; inputFields?: string; stateFields?: string; stateVersion?: number; }
+export interface RegisterFunctionRequest { name?: string; version?: number; protocol?: number; triggers?: TriggerList; requests?: RequestDeclaration[]; entity?: string; tool?: ToolDeclaration; strict?: boolean; domain?: string; forwardOnly?: boolean; settings?: FunctionSettings; inputFields?: string; stateFields?: string; stateVersion?: number; fields?: PayloadFields; }
+export interface PayloadFields { input?: string; result?: string; }
 export interface FunctionSettings { timeLimitSeconds?: string; maskedFields?: string[]; description?: string; inputSchema?: string; }
 export interface ToolDeclaration { enabled?: boolean; description?: string; inputSchema?: string; outputSchema?: string; }
-export interface RequestDeclaration { name?: string; starts?: boolean; tool?: ToolDeclaration; }
+export interface RequestDeclaration { name?: string; starts?: boolean; tool?: ToolDeclaration; fields?: PayloadFields; }
 export interface RegisterFunctionResponse { existing?: boolean; position?: string; protocol?: number; triggers?: Declaration[]; settings?: Declaration[]; }
 export interface TriggerList { triggers?: Trigger[]; }
 export interface Trigger { name?: string; cron?: CronTrigger; event?: EventTrigger; }
@@ -255,20 +257,22 @@ export interface CronTrigger { expression?: string; zone?: string; input?: strin
 export interface EventTrigger { event?: string; condition?: string; key?: string; }
 export interface Declaration { name?: string; state?: DeclarationState; warning?: string; }
 export type DeclarationState = 'STATE_UNSPECIFIED' | 'ACTIVE' | 'EDITED' | 'PAUSED' | 'DELETED' | 'OUTDATED' | 'DENIED' | 'SKIPPED'
-export interface RegisterStepsRequest { steps?: StepDefaults[]; domain?: string; }
-export interface StepDefaults { name?: string; retries?: number; retryDelaySeconds?: number; maxRetryDelaySeconds?: number; backoff?: StepDefaultsBackoff; timeoutSeconds?: number; totalTimeoutSeconds?: number; progressTimeoutSeconds?: number; park?: boolean; }
+export interface RegisterStepsRequest { steps?: StepDefaults[]; domain?: string; program?: string; }
+export interface StepDefaults { name?: string; retries?: number; retryDelaySeconds?: number; maxRetryDelaySeconds?: number; backoff?: StepDefaultsBackoff; timeoutSeconds?: number; totalTimeoutSeconds?: number; progressTimeoutSeconds?: number; park?: boolean; fields?: PayloadFields; }
 export type StepDefaultsBackoff = 'BACKOFF_UNSPECIFIED' | 'FIXED' | 'LINEAR' | 'EXPONENTIAL'
 export interface RegisterStepsResponse { declarations?: Declaration[]; position?: string; }
 export interface ListTriggersRequest { name?: string; read?: Read; }
 export interface ListTriggersResponse { triggers?: DeclaredTrigger[]; position?: string; }
 export interface DeclaredTrigger { name?: string; kind?: string; state?: DeclarationState; source?: string; removed?: boolean; }
+export interface ListRemovedFunctionsRequest { functions?: string[]; steps?: string[]; }
+export interface ListRemovedFunctionsResponse { functions?: string[]; }
 export interface ListFeaturesRequest { }
 export interface ListFeaturesResponse { features?: string[]; }
-export interface ListCallsRequest { executionId?: string; from?: number; read?: Read; }
+export interface ListCallsRequest { executionId?: string; from?: number; read?: Read; inputs?: boolean; }
 export interface ListCallsResponse { journal?: Journal; position?: string; }
-export interface NewCall { ref?: string; kind?: CallKind; name?: string; digest?: string; input?: string; local?: boolean; compensation?: boolean; version?: number; millis?: string; until?: string; shielded?: boolean; compensatedBy?: string; interrupted?: boolean; replaces?: string; key?: string; domain?: string; request?: string; rejects?: boolean; child?: boolean; validated?: boolean; inline?: boolean; branch?: BranchLevel[]; branchKnown?: boolean; joined?: boolean; seenFailure?: number; handler?: boolean; strict?: boolean; repeats?: string; conflict?: NewCallKeyConflict; mayRepeat?: string; movedValue?: boolean; raiseErrors?: boolean; location?: string; }
+export interface NewCall { ref?: string; kind?: CallKind; name?: string; digest?: string; input?: string; local?: boolean; compensation?: boolean; version?: number; millis?: string; until?: string; shielded?: boolean; compensatedBy?: string; interrupted?: boolean; replaces?: string; key?: string; domain?: string; request?: string; rejects?: boolean; child?: boolean; validated?: boolean; inline?: boolean; branch?: BranchLevel[]; branchKnown?: boolean; joined?: boolean; seenFailure?: number; handler?: boolean; strict?: boolean; repeats?: string; conflict?: NewCallKeyConflict; mayRepeat?: string; movedValue?: boolean; raiseErrors?: boolean; location?: string; fields?: string; }
 export type NewCallKeyConflict = 'JOIN' | 'FAIL' | 'FAIL_IF_RUNNING'
-export interface RecordedCall { id?: number; ref?: string; kind?: CallKind; name?: string; digest?: string; outcome?: RecordedCallOutcome; entry?: number; output?: string; reason?: string; compensation?: boolean; compensatedBy?: string; changedArguments?: boolean; cleanup?: boolean; request?: string; unvalidated?: boolean; inline?: boolean; branch?: BranchLevel[]; strict?: boolean; key?: string; unknownOutcome?: boolean; retried?: boolean; afterFailure?: boolean; handler?: boolean; refused?: boolean; held?: boolean; undecided?: boolean; sameAs?: string; arrival?: number; deliverAt?: number; overtaken?: boolean; endedMillis?: string; clockMillis?: string; }
+export interface RecordedCall { id?: number; ref?: string; kind?: CallKind; name?: string; digest?: string; outcome?: RecordedCallOutcome; entry?: number; output?: string; reason?: string; compensation?: boolean; compensatedBy?: string; changedArguments?: boolean; cleanup?: boolean; request?: string; unvalidated?: boolean; inline?: boolean; branch?: BranchLevel[]; strict?: boolean; key?: string; unknownOutcome?: boolean; retried?: boolean; afterFailure?: boolean; handler?: boolean; refused?: boolean; held?: boolean; undecided?: boolean; sameAs?: string; arrival?: number; deliverAt?: number; overtaken?: boolean; endedMillis?: string; clockMillis?: string; resultHistory?: string; keepsSignal?: boolean; input?: string; childKey?: string; argumentHistories?: string; }
 export type RecordedCallOutcome = 'OPEN' | 'COMPLETED' | 'FAILED' | 'TIMED_OUT' | 'CANCELED' | 'DROPPED'
 export interface Journal { taskId?: string; entries?: number; calls?: RecordedCall[]; next?: number; caller?: InlineCaller; rules?: FunctionRules; codeOrder?: boolean; beganMillis?: string; fieldOrigins?: string; }
 export interface InlineCaller { name?: string; version?: number; input?: string; valueSeed?: string; loaded?: boolean; }
@@ -284,7 +288,7 @@ export interface ContinueFunction { input?: string; compensations?: ContinueFunc
 export type ContinueFunctionCompensations = 'HOLD' | 'KEEP' | 'DISCARD'
 export interface AdvanceResult { entries?: number; released?: boolean; calls?: CallReceipt[]; }
 export interface CallReceipt { id?: number; taskId?: string; lease?: string; responseMillis?: string; idempotencyKey?: string; traceparent?: string; }
-export interface ReadReport { from?: number; aboveEntry?: number; protocol?: number; functionLease?: string; orderedInbox?: boolean; }
+export interface ReadReport { from?: number; aboveEntry?: number; protocol?: number; functionLease?: string; orderedInbox?: boolean; inputs?: boolean; }
 export interface Waker { sink?: string; max?: number; statusUnknown?: boolean; invocations?: number; problem?: string; retryAt?: string; }
 export interface SetWakerRequest { name?: string; sink?: string; max?: number; requestId?: string; dryRun?: boolean; }
 export interface SetWakerResponse { position?: string; }
@@ -405,7 +409,7 @@ export interface RetryExecutionRequest { executionId?: string; resumeSubworkflow
 export interface RetryExecutionResponse { position?: string; warning?: string; plan?: RepairPlan; skipped?: WaitReason[]; }
 export interface ResolveCallRequest { executionId?: string; call?: string; action?: ResolveCallRequestAction; result?: string; error?: string; reason?: string; requestId?: string; dryRun?: boolean; }
 export type ResolveCallRequestAction = 'ACTION_UNSPECIFIED' | 'RESULT' | 'ERROR' | 'AGAIN' | 'HAPPENED' | 'NOT_HAPPENED' | 'NEW_WORK'
-export interface ResolveCallResponse { position?: string; warning?: string; }
+export interface ResolveCallResponse { position?: string; warning?: string; resultProblem?: string; }
 export interface RerunExecutionRequest { executionId?: string; taskId?: string; taskInput?: string; workflowInput?: string; correlation?: string; requestId?: string; reason?: string; dryRun?: boolean; result?: string; confirm?: string; requireConfirmation?: boolean; discardMessages?: boolean; allLater?: boolean; build?: string; }
 export interface RerunExecutionResponse { position?: string; warning?: string; plan?: RepairPlan; }
 export interface SkipExecutionRequest { executionId?: string; ref?: string; input?: string; output?: string; requestId?: string; reason?: string; }
@@ -431,7 +435,7 @@ export interface BulkResult { executionId?: string; error?: ErrorDetail; warning
 export interface ExplainExecutionRequest { id?: string; read?: Read; ref?: string; }
 export interface ExplainExecutionResponse { status?: ExecutionStatus; reasons?: WaitReason[]; position?: string; more?: boolean; }
 export interface WaitReason { taskId?: string; ref?: string; kind?: string; text?: string; depth?: number; until?: string; count?: string; queue?: string; taskType?: string; of?: string[]; names?: string[]; policy?: string; key?: string; remedy?: Remedy; location?: string; advice?: Advice[]; summary?: string; details?: string; lastError?: string; }
-export interface Remedy { executionId?: string; definition?: string; call?: string; name?: string; retry?: boolean; actions?: ResolveCallRequestAction[]; idempotencyKey?: string; error?: string; callId?: string; }
+export interface Remedy { executionId?: string; definition?: string; call?: string; name?: string; retry?: boolean; actions?: ResolveCallRequestAction[]; idempotencyKey?: string; error?: string; callId?: string; resultShape?: string; }
 export interface InspectExecutionRequest { executionId?: string; read?: Read; }
 export interface InspectExecutionResponse { execution?: Execution; position?: string; now?: string; definition?: string; tasks?: Task[]; folds?: Fold[]; more?: boolean; reasons?: WaitReason[]; interventions?: Intervention[]; unreadMessages?: UnreadMessage[]; lastCursor?: string; batches?: Batch[]; }
 export interface Batch { branch?: BranchLevel[]; completed?: number; open?: number; failed?: number; canceled?: number; items?: BatchItem[]; }
@@ -647,7 +651,7 @@ export interface Hello { worker?: string; queues?: string[]; held?: HeldLease[];
 export interface HeldLease { call?: string; taskId?: string; lease?: string; responseMillis?: string; }
 export interface Report { call?: string; taskId?: string; lease?: string; complete?: CompleteReport; fail?: FailReport; progress?: ProgressReport; extend?: ExtendReport; return?: ReturnReport; advance?: AdvanceReport; read?: ReadReport; }
 export interface CompleteReport { output?: string; }
-export interface FailReport { reason?: string; terminal?: boolean; output?: string; retryAfterMillis?: string; codeMismatch?: boolean; unusableResult?: boolean; park?: boolean; }
+export interface FailReport { reason?: string; terminal?: boolean; output?: string; retryAfterMillis?: string; codeMismatch?: boolean; unusableResult?: boolean; park?: boolean; outdated?: boolean; }
 export interface ProgressReport { output?: string; callbackSeconds?: number; }
 export interface ExtendReport { }
 export interface ReturnReport { }

@@ -3,10 +3,12 @@ package work
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -43,9 +45,10 @@ Pass exactly one of these flags:
   It has continued without the outcome    --happened or --not-happened
   The call may repeat an earlier round's  --result, --error or --new-work
 
-A result that is not an object is stored as {"result": VALUE}. A function that
-does not catch an --error compensates and fails. For a compensation, --error
-means that its step is not undone.
+A result that is not an object is stored as {"result": VALUE}. One that the code
+would misread is refused, and one that has stalled it can be replaced.
+A function that does not catch an --error compensates and fails. For a
+compensation, --error means that its step is not undone.
 
 Pass the call's id from "why". A reference name selects the call of the current
 round, so a repeated command can decide the next payment. It only gets a warning.
@@ -69,12 +72,17 @@ func newExecutionResolve(g *cli.Globals) *cobra.Command {
 				if err := cli.RequireFeature(ctx, c, true, forwardOnlyFeature, "resolve"); err != nil {
 					return err
 				}
+				if err := confirmResult(ctx, g, cmd, c, req); err != nil {
+					return err
+				}
 				res, err := c.Executions().Resolve(ctx, req)
 				if err != nil {
 					return err
 				}
-				if res.Warning != "" {
-					fmt.Fprintln(cmd.ErrOrStderr(), "warning:", res.Warning)
+				for _, warning := range []string{res.ResultProblem, res.Warning} {
+					if warning != "" {
+						fmt.Fprintln(cmd.ErrOrStderr(), "warning:", warning)
+					}
 				}
 				if req.DryRun {
 					return cli.PrintDryRun(g, cmd, fmt.Sprintf(chosen.effect, req.Call))
@@ -94,6 +102,24 @@ func newExecutionResolve(g *cli.Globals) *cobra.Command {
 	f.StringVar(&req.Reason, "reason", "", reasonUsage)
 	f.StringVar(&req.RequestId, "request-id", "", cli.RequestIDUsage)
 	return cli.WithDryRun(c)
+}
+
+// confirmResult asks a person before it supplies a result that lacks a field. A script only gets the warning.
+func confirmResult(ctx context.Context, g *cli.Globals, cmd *cobra.Command, c *pawl.Client, req *apiv1.ResolveCallRequest) error {
+	if req.Action != apiv1.ResolveCallRequest_RESULT || req.DryRun || g.JSON() || !cli.InputIsTerminal(cmd) || !cli.IsTerminal(cmd.ErrOrStderr()) {
+		return nil
+	}
+	check := proto.CloneOf(req)
+	check.DryRun, check.RequestId = true, ""
+	res, _ := c.Executions().Resolve(ctx, check) // The request itself reports any error.
+	if res.GetResultProblem() == "" {
+		return nil
+	}
+	yes, err := cli.Ask(cmd, res.ResultProblem+". Supply it anyway?")
+	if err == nil && !yes {
+		err = errors.New("the call was not resolved")
+	}
+	return err
 }
 
 // readResolveFlags checks the combination of flags, completes the request, and returns the selected action.

@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file pawl/api/v1/function.proto.
  */
 export const file_pawl_api_v1_function: GenFile = /*@__PURE__*/
-  fileDesc("ChpwYXdsL2FwaS92MS9mdW5jdGlvbi5wcm90bxILcGF3bC5hcGkudjEijwMKF1JlZ2lzdGVyRnVuY3Rpb25SZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHdmVyc2lvbhgCIAEoBRIQCghwcm90b2NvbBgDIAEoDRIqCgh0cmlnZ2VycxgEIAEoCzIYLnBhd2wuYXBpLnYxLlRyaWdnZXJMaXN0EjEKCHJlcXVlc3RzGAUgAygLMh8ucGF3bC5hcGkudjEuUmVxdWVzdERlY2xhcmF0aW9uEg4KBmVudGl0eRgGIAEoCRIqCgR0b29sGAcgASgLMhwucGF3bC5hcGkudjEuVG9vbERlY2xhcmF0aW9uEg4KBnN0cmljdBgPIAEoCBIOCgZkb21haW4YPCABKAkSFAoMZm9yd2FyZF9vbmx5GEsgASgIEi8KCHNldHRpbmdzGEwgASgLMh0ucGF3bC5hcGkudjEuRnVuY3Rpb25TZXR0aW5ncxIUCgxpbnB1dF9maWVsZHMYWiABKAkSFAoMc3RhdGVfZmllbGRzGFsgASgJEhUKDXN0YXRlX3ZlcnNpb24YXCABKA0icAoQRnVuY3Rpb25TZXR0aW5ncxIaChJ0aW1lX2xpbWl0X3NlY29uZHMYASABKAMSFQoNbWFza2VkX2ZpZWxkcxgCIAMoCRITCgtkZXNjcmlwdGlvbhgDIAEoCRIUCgxpbnB1dF9zY2hlbWEYBCABKAkiZAoPVG9vbERlY2xhcmF0aW9uEg8KB2VuYWJsZWQYASABKAgSEwoLZGVzY3JpcHRpb24YAiABKAkSFAoMaW5wdXRfc2NoZW1hGAMgASgJEhUKDW91dHB1dF9zY2hlbWEYBCABKAkiXgoSUmVxdWVzdERlY2xhcmF0aW9uEgwKBG5hbWUYASABKAkSDgoGc3RhcnRzGAIgASgIEioKBHRvb2wYAyABKAsyHC5wYXdsLmFwaS52MS5Ub29sRGVjbGFyYXRpb24iqAEKGFJlZ2lzdGVyRnVuY3Rpb25SZXNwb25zZRIQCghleGlzdGluZxgBIAEoCBIQCghwb3NpdGlvbhgCIAEoCRIQCghwcm90b2NvbBgDIAEoDRIqCgh0cmlnZ2VycxgEIAMoCzIYLnBhd2wuYXBpLnYxLkRlY2xhcmF0aW9uEioKCHNldHRpbmdzGDwgAygLMhgucGF3bC5hcGkudjEuRGVjbGFyYXRpb24iNQoLVHJpZ2dlckxpc3QSJgoIdHJpZ2dlcnMYASADKAsyFC5wYXdsLmFwaS52MS5UcmlnZ2VyInUKB1RyaWdnZXISDAoEbmFtZRgBIAEoCRIoCgRjcm9uGAIgASgLMhgucGF3bC5hcGkudjEuQ3JvblRyaWdnZXJIABIqCgVldmVudBgDIAEoCzIZLnBhd2wuYXBpLnYxLkV2ZW50VHJpZ2dlckgAQgYKBGtpbmQieAoLQ3JvblRyaWdnZXISEgoKZXhwcmVzc2lvbhgBIAEoCRIMCgR6b25lGAIgASgJEg0KBWlucHV0GAMgASgJEg8KB292ZXJsYXAYBCABKAkSDwoHY2F0Y2h1cBgFIAEoCRIWCg5qaXR0ZXJfc2Vjb25kcxgGIAEoBSI9CgxFdmVudFRyaWdnZXISDQoFZXZlbnQYASABKAkSEQoJY29uZGl0aW9uGAIgASgJEgsKA2tleRgDIAEoCSLTAQoLRGVjbGFyYXRpb24SDAoEbmFtZRgBIAEoCRItCgVzdGF0ZRgCIAEoDjIeLnBhd2wuYXBpLnYxLkRlY2xhcmF0aW9uLlN0YXRlEg8KB3dhcm5pbmcYAyABKAkidgoFU3RhdGUSFQoRU1RBVEVfVU5TUEVDSUZJRUQQABIKCgZBQ1RJVkUQARIKCgZFRElURUQQAhIKCgZQQVVTRUQQAxILCgdERUxFVEVEEAQSDAoIT1VUREFURUQQBRIKCgZERU5JRUQQBhILCgdTS0lQUEVEEAciUAoUUmVnaXN0ZXJTdGVwc1JlcXVlc3QSKAoFc3RlcHMYASADKAsyGS5wYXdsLmFwaS52MS5TdGVwRGVmYXVsdHMSDgoGZG9tYWluGDwgASgJIooECgxTdGVwRGVmYXVsdHMSDAoEbmFtZRgBIAEoCRIUCgdyZXRyaWVzGAIgASgFSACIAQESIAoTcmV0cnlfZGVsYXlfc2Vjb25kcxgDIAEoBUgBiAEBEiQKF21heF9yZXRyeV9kZWxheV9zZWNvbmRzGAQgASgFSAKIAQESMgoHYmFja29mZhgFIAEoDjIhLnBhd2wuYXBpLnYxLlN0ZXBEZWZhdWx0cy5CYWNrb2ZmEhwKD3RpbWVvdXRfc2Vjb25kcxgGIAEoBUgDiAEBEiIKFXRvdGFsX3RpbWVvdXRfc2Vjb25kcxgHIAEoBUgEiAEBEiUKGHByb2dyZXNzX3RpbWVvdXRfc2Vjb25kcxgIIAEoBUgFiAEBEhEKBHBhcmsYCSABKAhIBogBASJKCgdCYWNrb2ZmEhcKE0JBQ0tPRkZfVU5TUEVDSUZJRUQQABIJCgVGSVhFRBABEgoKBkxJTkVBUhACEg8KC0VYUE9ORU5USUFMEANCCgoIX3JldHJpZXNCFgoUX3JldHJ5X2RlbGF5X3NlY29uZHNCGgoYX21heF9yZXRyeV9kZWxheV9zZWNvbmRzQhIKEF90aW1lb3V0X3NlY29uZHNCGAoWX3RvdGFsX3RpbWVvdXRfc2Vjb25kc0IbChlfcHJvZ3Jlc3NfdGltZW91dF9zZWNvbmRzQgcKBV9wYXJrIlkKFVJlZ2lzdGVyU3RlcHNSZXNwb25zZRIuCgxkZWNsYXJhdGlvbnMYASADKAsyGC5wYXdsLmFwaS52MS5EZWNsYXJhdGlvbhIQCghwb3NpdGlvbhgCIAEoCSJEChNMaXN0VHJpZ2dlcnNSZXF1ZXN0EgwKBG5hbWUYASABKAkSHwoEcmVhZBgCIAEoCzIRLnBhd2wuYXBpLnYxLlJlYWQiWAoUTGlzdFRyaWdnZXJzUmVzcG9uc2USLgoIdHJpZ2dlcnMYASADKAsyHC5wYXdsLmFwaS52MS5EZWNsYXJlZFRyaWdnZXISEAoIcG9zaXRpb24YAiABKAkifQoPRGVjbGFyZWRUcmlnZ2VyEgwKBG5hbWUYASABKAkSDAoEa2luZBgCIAEoCRItCgVzdGF0ZRgDIAEoDjIeLnBhd2wuYXBpLnYxLkRlY2xhcmF0aW9uLlN0YXRlEg4KBnNvdXJjZRgEIAEoCRIPCgdyZW1vdmVkGAUgASgIIhUKE0xpc3RGZWF0dXJlc1JlcXVlc3QiKAoUTGlzdEZlYXR1cmVzUmVzcG9uc2USEAoIZmVhdHVyZXMYASADKAkiVwoQTGlzdENhbGxzUmVxdWVzdBIUCgxleGVjdXRpb25faWQYASABKAkSDAoEZnJvbRgCIAEoDRIfCgRyZWFkGAMgASgLMhEucGF3bC5hcGkudjEuUmVhZCJMChFMaXN0Q2FsbHNSZXNwb25zZRIlCgdqb3VybmFsGAEgASgLMhQucGF3bC5hcGkudjEuSm91cm5hbBIQCghwb3NpdGlvbhgCIAEoCSLwBQoHTmV3Q2FsbBILCgNyZWYYASABKAkSIwoEa2luZBgCIAEoDjIVLnBhd2wuYXBpLnYxLkNhbGxLaW5kEgwKBG5hbWUYAyABKAkSDgoGZGlnZXN0GAQgASgGEg0KBWlucHV0GAUgASgJEg0KBWxvY2FsGAYgASgIEhQKDGNvbXBlbnNhdGlvbhgHIAEoCBIPCgd2ZXJzaW9uGAggASgFEg4KBm1pbGxpcxgJIAEoAxIpCgV1bnRpbBgKIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEAoIc2hpZWxkZWQYCyABKAgSFgoOY29tcGVuc2F0ZWRfYnkYDCABKAkSEwoLaW50ZXJydXB0ZWQYDSABKAgSEAoIcmVwbGFjZXMYDiABKAkSCwoDa2V5GA8gASgJEg4KBmRvbWFpbhgQIAEoCRIPCgdyZXF1ZXN0GBEgASgJEg8KB3JlamVjdHMYEiABKAgSDQoFY2hpbGQYEyABKAgSEQoJdmFsaWRhdGVkGBQgASgIEg4KBmlubGluZRgVIAEoCBIoCgZicmFuY2gYFiADKAsyGC5wYXdsLmFwaS52MS5CcmFuY2hMZXZlbBIUCgxicmFuY2hfa25vd24YFyABKAgSDgoGam9pbmVkGBggASgIEhQKDHNlZW5fZmFpbHVyZRgZIAEoDRIPCgdoYW5kbGVyGBogASgIEg4KBnN0cmljdBgbIAEoCBIPCgdyZXBlYXRzGBwgASgJEjIKCGNvbmZsaWN0GB0gASgOMiAucGF3bC5hcGkudjEuTmV3Q2FsbC5LZXlDb25mbGljdBISCgptYXlfcmVwZWF0GB4gASgJEhMKC21vdmVkX3ZhbHVlGB8gASgIEhQKDHJhaXNlX2Vycm9ycxhLIAEoCBIQCghsb2NhdGlvbhhMIAEoCSI2CgtLZXlDb25mbGljdBIICgRKT0lOEAASCAoERkFJTBABEhMKD0ZBSUxfSUZfUlVOTklORxACIvcFCgxSZWNvcmRlZENhbGwSCgoCaWQYASABKA0SCwoDcmVmGAIgASgJEiMKBGtpbmQYAyABKA4yFS5wYXdsLmFwaS52MS5DYWxsS2luZBIMCgRuYW1lGAQgASgJEg4KBmRpZ2VzdBgFIAEoBhIyCgdvdXRjb21lGAYgASgOMiEucGF3bC5hcGkudjEuUmVjb3JkZWRDYWxsLk91dGNvbWUSDQoFZW50cnkYByABKA0SDgoGb3V0cHV0GAggASgJEg4KBnJlYXNvbhgJIAEoCRIUCgxjb21wZW5zYXRpb24YCiABKAgSFgoOY29tcGVuc2F0ZWRfYnkYCyABKAkSGQoRY2hhbmdlZF9hcmd1bWVudHMYDCABKAgSDwoHY2xlYW51cBgNIAEoCBIPCgdyZXF1ZXN0GA4gASgJEhMKC3VudmFsaWRhdGVkGA8gASgIEg4KBmlubGluZRgQIAEoCBIoCgZicmFuY2gYESADKAsyGC5wYXdsLmFwaS52MS5CcmFuY2hMZXZlbBIOCgZzdHJpY3QYEiABKAgSCwoDa2V5GBMgASgJEhcKD3Vua25vd25fb3V0Y29tZRgUIAEoCBIPCgdyZXRyaWVkGBUgASgIEhUKDWFmdGVyX2ZhaWx1cmUYFiABKAgSDwoHaGFuZGxlchgXIAEoCBIPCgdyZWZ1c2VkGBggASgIEgwKBGhlbGQYGSABKAgSEQoJdW5kZWNpZGVkGBogASgIEg8KB3NhbWVfYXMYGyABKAkSDwoHYXJyaXZhbBgoIAEoDRISCgpkZWxpdmVyX2F0GCkgASgNEhEKCW92ZXJ0YWtlbhhKIAEoCBIUCgxlbmRlZF9taWxsaXMYSyABKAMSFAoMY2xvY2tfbWlsbGlzGEwgASgDIlgKB091dGNvbWUSCAoET1BFThAAEg0KCUNPTVBMRVRFRBABEgoKBkZBSUxFRBACEg0KCVRJTUVEX09VVBADEgwKCENBTkNFTEVEEAQSCwoHRFJPUFBFRBAFIvoBCgdKb3VybmFsEg8KB3Rhc2tfaWQYASABKAkSDwoHZW50cmllcxgCIAEoDRIoCgVjYWxscxgDIAMoCzIZLnBhd2wuYXBpLnYxLlJlY29yZGVkQ2FsbBIMCgRuZXh0GAQgASgNEikKBmNhbGxlchgFIAEoCzIZLnBhd2wuYXBpLnYxLklubGluZUNhbGxlchIpCgVydWxlcxgGIAEoDjIaLnBhd2wuYXBpLnYxLkZ1bmN0aW9uUnVsZXMSEgoKY29kZV9vcmRlchgHIAEoCBIUCgxiZWdhbl9taWxsaXMYSyABKAMSFQoNZmllbGRfb3JpZ2lucxhaIAEoCSJgCgxJbmxpbmVDYWxsZXISDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgFEg0KBWlucHV0GAMgASgJEhIKCnZhbHVlX3NlZWQYBCABKAwSDgoGbG9hZGVkGAUgASgIIrIECg1BZHZhbmNlUmVwb3J0Eg0KBWtub3duGAEgASgNEiUKBGRvbmUYAiABKAsyFy5wYXdsLmFwaS52MS5TdGVwUmVzdWx0EiMKBWNhbGxzGAMgAygLMhQucGF3bC5hcGkudjEuTmV3Q2FsbBINCgVkcm9wcxgEIAMoCRIvCgdzdXNwZW5kGAUgASgLMhwucGF3bC5hcGkudjEuU3VzcGVuZEZ1bmN0aW9uSAASLQoGcmV0dXJuGAYgASgLMhsucGF3bC5hcGkudjEuUmV0dXJuRnVuY3Rpb25IABIpCgRmYWlsGAcgASgLMhkucGF3bC5hcGkudjEuRmFpbEZ1bmN0aW9uSAASLwoIY2FuY2VsZWQYCCABKAsyGy5wYXdsLmFwaS52MS5DYW5jZWxGdW5jdGlvbkgAEjEKCGNvbnRpbnVlGAkgASgLMh0ucGF3bC5hcGkudjEuQ29udGludWVGdW5jdGlvbkgAEhAKCHByb3RvY29sGAogASgNEhIKCmludGVycnVwdHMYCyADKAkSJAoFbm90ZXMYDCADKAsyFS5wYXdsLmFwaS52MS5DYWxsTm90ZRIPCgdwYXJ0aWFsGA0gASgIEikKBXJ1bGVzGA4gASgOMhoucGF3bC5hcGkudjEuRnVuY3Rpb25SdWxlcxIOCgZzdHJpY3QYDyABKAgSEgoKY29kZV9vcmRlchhKIAEoCBIUCgxjbG9ja19taWxsaXMYSyABKANCBgoEdGhlbiLzAQoIQ2FsbE5vdGUSCwoDcmVmGAEgASgJEigKBGtpbmQYAiABKA4yGi5wYXdsLmFwaS52MS5DYWxsTm90ZS5LaW5kEg4KBnJlYXNvbhgDIAEoCRISCgpkZWxpdmVyX2F0GAogASgNIosBCgRLaW5kEhQKEEtJTkRfVU5TUEVDSUZJRUQQABIVChFDSEFOR0VEX0FSR1VNRU5UUxABEgsKB0NMRUFOVVAQAhITCg9SRUpFQ1RFRF9TSUdOQUwQAxIKCgZVTlVTRUQQBBIMCghBQ0NFUFRFRBAFEgsKB1JFQUNIRUQQBhINCglSRU9SREVSRUQQByI8CgpTdGVwUmVzdWx0Eg8KB3Rhc2tfaWQYASABKAkSDQoFbGVhc2UYAiABKAQSDgoGb3V0cHV0GAMgASgJIhEKD1N1c3BlbmRGdW5jdGlvbiJNCg5SZXR1cm5GdW5jdGlvbhIOCgZvdXRwdXQYASABKAkSFAoMZW50aXR5X3N0YXRlGAIgASgJEhUKDWRlbGV0ZV9lbnRpdHkYAyABKAgiaAoMRmFpbEZ1bmN0aW9uEg4KBnJlYXNvbhgBIAEoCRIOCgZvdXRwdXQYAiABKAkSDQoFY2F1c2UYAyABKAkSEQoJdW5oYW5kbGVkGAQgAygJEhYKDmlucHV0X3JlamVjdGVkGA8gASgIIhAKDkNhbmNlbEZ1bmN0aW9uIpcBChBDb250aW51ZUZ1bmN0aW9uEg0KBWlucHV0GAEgASgJEkIKDWNvbXBlbnNhdGlvbnMYAiABKA4yKy5wYXdsLmFwaS52MS5Db250aW51ZUZ1bmN0aW9uLkNvbXBlbnNhdGlvbnMiMAoNQ29tcGVuc2F0aW9ucxIICgRIT0xEEAASCAoES0VFUBABEgsKB0RJU0NBUkQQAiJbCg1BZHZhbmNlUmVzdWx0Eg8KB2VudHJpZXMYASABKA0SEAoIcmVsZWFzZWQYAiABKAgSJwoFY2FsbHMYAyADKAsyGC5wYXdsLmFwaS52MS5DYWxsUmVjZWlwdCKAAQoLQ2FsbFJlY2VpcHQSCgoCaWQYASABKA0SDwoHdGFza19pZBgCIAEoCRINCgVsZWFzZRgDIAEoBBIXCg9yZXNwb25zZV9taWxsaXMYBCABKAMSFwoPaWRlbXBvdGVuY3lfa2V5GAUgASgJEhMKC3RyYWNlcGFyZW50GAYgASgJInAKClJlYWRSZXBvcnQSDAoEZnJvbRgBIAEoDRITCgthYm92ZV9lbnRyeRgCIAEoDRIQCghwcm90b2NvbBgDIAEoDRIWCg5mdW5jdGlvbl9sZWFzZRgEIAEoBBIVCg1vcmRlcmVkX2luYm94GAogASgIKtwCCghDYWxsS2luZBIZChVDQUxMX0tJTkRfVU5TUEVDSUZJRUQQABISCg5DQUxMX0tJTkRfU1RFUBABEhIKDkNBTExfS0lORF9UQVNLEAISEwoPQ0FMTF9LSU5EX0NISUxEEAMSEwoPQ0FMTF9LSU5EX1NUQVJUEAQSEwoPQ0FMTF9LSU5EX1NMRUVQEAUSFAoQQ0FMTF9LSU5EX1NJR05BTBAGEhMKD0NBTExfS0lORF9WQUxVRRAHEhMKD0NBTExfS0lORF9TVEFURRAIEhoKFkNBTExfS0lORF9DT01QRU5TQVRJT04QCRIaChZDQUxMX0tJTkRfQ0FOQ0VMTEFUSU9OEAoSFQoRQ0FMTF9LSU5EX1JFUVVFU1QQCxITCg9DQUxMX0tJTkRfUkVQTFkQDBIWChJDQUxMX0tJTkRfQ0FMTEJBQ0sQDRISCg5DQUxMX0tJTkRfU0VORBAOKnoKDUZ1bmN0aW9uUnVsZXMSHgoaRlVOQ1RJT05fUlVMRVNfVU5TUEVDSUZJRUQQABIXChNGVU5DVElPTl9SVUxFU19WMF8zEAESFwoTRlVOQ1RJT05fUlVMRVNfVjBfNBACEhcKE0ZVTkNUSU9OX1JVTEVTX1YwXzYQAzLFAwoPRnVuY3Rpb25TZXJ2aWNlElwKCFJlZ2lzdGVyEiQucGF3bC5hcGkudjEuUmVnaXN0ZXJGdW5jdGlvblJlcXVlc3QaJS5wYXdsLmFwaS52MS5SZWdpc3RlckZ1bmN0aW9uUmVzcG9uc2UiA5ACAhJbCg1SZWdpc3RlclN0ZXBzEiEucGF3bC5hcGkudjEuUmVnaXN0ZXJTdGVwc1JlcXVlc3QaIi5wYXdsLmFwaS52MS5SZWdpc3RlclN0ZXBzUmVzcG9uc2UiA5ACAhJUCghUcmlnZ2VycxIgLnBhd2wuYXBpLnYxLkxpc3RUcmlnZ2Vyc1JlcXVlc3QaIS5wYXdsLmFwaS52MS5MaXN0VHJpZ2dlcnNSZXNwb25zZSIDkAIBElQKCEZlYXR1cmVzEiAucGF3bC5hcGkudjEuTGlzdEZlYXR1cmVzUmVxdWVzdBohLnBhd2wuYXBpLnYxLkxpc3RGZWF0dXJlc1Jlc3BvbnNlIgOQAgESSwoFQ2FsbHMSHS5wYXdsLmFwaS52MS5MaXN0Q2FsbHNSZXF1ZXN0Gh4ucGF3bC5hcGkudjEuTGlzdENhbGxzUmVzcG9uc2UiA5ACAUI0WjJnaXRodWIuY29tL3Bhd2xocS9wYXdsL3Byb3RvL2dlbi9wYXdsL2FwaS92MTthcGl2MWIGcHJvdG8z", [file_google_protobuf_timestamp, file_pawl_api_v1_call, file_pawl_api_v1_common]);
+  fileDesc("ChpwYXdsL2FwaS92MS9mdW5jdGlvbi5wcm90bxILcGF3bC5hcGkudjEiuwMKF1JlZ2lzdGVyRnVuY3Rpb25SZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHdmVyc2lvbhgCIAEoBRIQCghwcm90b2NvbBgDIAEoDRIqCgh0cmlnZ2VycxgEIAEoCzIYLnBhd2wuYXBpLnYxLlRyaWdnZXJMaXN0EjEKCHJlcXVlc3RzGAUgAygLMh8ucGF3bC5hcGkudjEuUmVxdWVzdERlY2xhcmF0aW9uEg4KBmVudGl0eRgGIAEoCRIqCgR0b29sGAcgASgLMhwucGF3bC5hcGkudjEuVG9vbERlY2xhcmF0aW9uEg4KBnN0cmljdBgPIAEoCBIOCgZkb21haW4YPCABKAkSFAoMZm9yd2FyZF9vbmx5GEsgASgIEi8KCHNldHRpbmdzGEwgASgLMh0ucGF3bC5hcGkudjEuRnVuY3Rpb25TZXR0aW5ncxIUCgxpbnB1dF9maWVsZHMYWiABKAkSFAoMc3RhdGVfZmllbGRzGFsgASgJEhUKDXN0YXRlX3ZlcnNpb24YXCABKA0SKgoGZmllbGRzGF0gASgLMhoucGF3bC5hcGkudjEuUGF5bG9hZEZpZWxkcyIuCg1QYXlsb2FkRmllbGRzEg0KBWlucHV0GAEgASgJEg4KBnJlc3VsdBgCIAEoCSJwChBGdW5jdGlvblNldHRpbmdzEhoKEnRpbWVfbGltaXRfc2Vjb25kcxgBIAEoAxIVCg1tYXNrZWRfZmllbGRzGAIgAygJEhMKC2Rlc2NyaXB0aW9uGAMgASgJEhQKDGlucHV0X3NjaGVtYRgEIAEoCSJkCg9Ub29sRGVjbGFyYXRpb24SDwoHZW5hYmxlZBgBIAEoCBITCgtkZXNjcmlwdGlvbhgCIAEoCRIUCgxpbnB1dF9zY2hlbWEYAyABKAkSFQoNb3V0cHV0X3NjaGVtYRgEIAEoCSKKAQoSUmVxdWVzdERlY2xhcmF0aW9uEgwKBG5hbWUYASABKAkSDgoGc3RhcnRzGAIgASgIEioKBHRvb2wYAyABKAsyHC5wYXdsLmFwaS52MS5Ub29sRGVjbGFyYXRpb24SKgoGZmllbGRzGAQgASgLMhoucGF3bC5hcGkudjEuUGF5bG9hZEZpZWxkcyKoAQoYUmVnaXN0ZXJGdW5jdGlvblJlc3BvbnNlEhAKCGV4aXN0aW5nGAEgASgIEhAKCHBvc2l0aW9uGAIgASgJEhAKCHByb3RvY29sGAMgASgNEioKCHRyaWdnZXJzGAQgAygLMhgucGF3bC5hcGkudjEuRGVjbGFyYXRpb24SKgoIc2V0dGluZ3MYPCADKAsyGC5wYXdsLmFwaS52MS5EZWNsYXJhdGlvbiI1CgtUcmlnZ2VyTGlzdBImCgh0cmlnZ2VycxgBIAMoCzIULnBhd2wuYXBpLnYxLlRyaWdnZXIidQoHVHJpZ2dlchIMCgRuYW1lGAEgASgJEigKBGNyb24YAiABKAsyGC5wYXdsLmFwaS52MS5Dcm9uVHJpZ2dlckgAEioKBWV2ZW50GAMgASgLMhkucGF3bC5hcGkudjEuRXZlbnRUcmlnZ2VySABCBgoEa2luZCJ4CgtDcm9uVHJpZ2dlchISCgpleHByZXNzaW9uGAEgASgJEgwKBHpvbmUYAiABKAkSDQoFaW5wdXQYAyABKAkSDwoHb3ZlcmxhcBgEIAEoCRIPCgdjYXRjaHVwGAUgASgJEhYKDmppdHRlcl9zZWNvbmRzGAYgASgFIj0KDEV2ZW50VHJpZ2dlchINCgVldmVudBgBIAEoCRIRCgljb25kaXRpb24YAiABKAkSCwoDa2V5GAMgASgJItMBCgtEZWNsYXJhdGlvbhIMCgRuYW1lGAEgASgJEi0KBXN0YXRlGAIgASgOMh4ucGF3bC5hcGkudjEuRGVjbGFyYXRpb24uU3RhdGUSDwoHd2FybmluZxgDIAEoCSJ2CgVTdGF0ZRIVChFTVEFURV9VTlNQRUNJRklFRBAAEgoKBkFDVElWRRABEgoKBkVESVRFRBACEgoKBlBBVVNFRBADEgsKB0RFTEVURUQQBBIMCghPVVREQVRFRBAFEgoKBkRFTklFRBAGEgsKB1NLSVBQRUQQByJhChRSZWdpc3RlclN0ZXBzUmVxdWVzdBIoCgVzdGVwcxgBIAMoCzIZLnBhd2wuYXBpLnYxLlN0ZXBEZWZhdWx0cxIOCgZkb21haW4YPCABKAkSDwoHcHJvZ3JhbRg9IAEoCSK2BAoMU3RlcERlZmF1bHRzEgwKBG5hbWUYASABKAkSFAoHcmV0cmllcxgCIAEoBUgAiAEBEiAKE3JldHJ5X2RlbGF5X3NlY29uZHMYAyABKAVIAYgBARIkChdtYXhfcmV0cnlfZGVsYXlfc2Vjb25kcxgEIAEoBUgCiAEBEjIKB2JhY2tvZmYYBSABKA4yIS5wYXdsLmFwaS52MS5TdGVwRGVmYXVsdHMuQmFja29mZhIcCg90aW1lb3V0X3NlY29uZHMYBiABKAVIA4gBARIiChV0b3RhbF90aW1lb3V0X3NlY29uZHMYByABKAVIBIgBARIlChhwcm9ncmVzc190aW1lb3V0X3NlY29uZHMYCCABKAVIBYgBARIRCgRwYXJrGAkgASgISAaIAQESKgoGZmllbGRzGAogASgLMhoucGF3bC5hcGkudjEuUGF5bG9hZEZpZWxkcyJKCgdCYWNrb2ZmEhcKE0JBQ0tPRkZfVU5TUEVDSUZJRUQQABIJCgVGSVhFRBABEgoKBkxJTkVBUhACEg8KC0VYUE9ORU5USUFMEANCCgoIX3JldHJpZXNCFgoUX3JldHJ5X2RlbGF5X3NlY29uZHNCGgoYX21heF9yZXRyeV9kZWxheV9zZWNvbmRzQhIKEF90aW1lb3V0X3NlY29uZHNCGAoWX3RvdGFsX3RpbWVvdXRfc2Vjb25kc0IbChlfcHJvZ3Jlc3NfdGltZW91dF9zZWNvbmRzQgcKBV9wYXJrIlkKFVJlZ2lzdGVyU3RlcHNSZXNwb25zZRIuCgxkZWNsYXJhdGlvbnMYASADKAsyGC5wYXdsLmFwaS52MS5EZWNsYXJhdGlvbhIQCghwb3NpdGlvbhgCIAEoCSJEChNMaXN0VHJpZ2dlcnNSZXF1ZXN0EgwKBG5hbWUYASABKAkSHwoEcmVhZBgCIAEoCzIRLnBhd2wuYXBpLnYxLlJlYWQiWAoUTGlzdFRyaWdnZXJzUmVzcG9uc2USLgoIdHJpZ2dlcnMYASADKAsyHC5wYXdsLmFwaS52MS5EZWNsYXJlZFRyaWdnZXISEAoIcG9zaXRpb24YAiABKAkifQoPRGVjbGFyZWRUcmlnZ2VyEgwKBG5hbWUYASABKAkSDAoEa2luZBgCIAEoCRItCgVzdGF0ZRgDIAEoDjIeLnBhd2wuYXBpLnYxLkRlY2xhcmF0aW9uLlN0YXRlEg4KBnNvdXJjZRgEIAEoCRIPCgdyZW1vdmVkGAUgASgIIj8KG0xpc3RSZW1vdmVkRnVuY3Rpb25zUmVxdWVzdBIRCglmdW5jdGlvbnMYASADKAkSDQoFc3RlcHMYAiADKAkiMQocTGlzdFJlbW92ZWRGdW5jdGlvbnNSZXNwb25zZRIRCglmdW5jdGlvbnMYASADKAkiFQoTTGlzdEZlYXR1cmVzUmVxdWVzdCIoChRMaXN0RmVhdHVyZXNSZXNwb25zZRIQCghmZWF0dXJlcxgBIAMoCSJnChBMaXN0Q2FsbHNSZXF1ZXN0EhQKDGV4ZWN1dGlvbl9pZBgBIAEoCRIMCgRmcm9tGAIgASgNEh8KBHJlYWQYAyABKAsyES5wYXdsLmFwaS52MS5SZWFkEg4KBmlucHV0cxgEIAEoCCJMChFMaXN0Q2FsbHNSZXNwb25zZRIlCgdqb3VybmFsGAEgASgLMhQucGF3bC5hcGkudjEuSm91cm5hbBIQCghwb3NpdGlvbhgCIAEoCSKABgoHTmV3Q2FsbBILCgNyZWYYASABKAkSIwoEa2luZBgCIAEoDjIVLnBhd2wuYXBpLnYxLkNhbGxLaW5kEgwKBG5hbWUYAyABKAkSDgoGZGlnZXN0GAQgASgGEg0KBWlucHV0GAUgASgJEg0KBWxvY2FsGAYgASgIEhQKDGNvbXBlbnNhdGlvbhgHIAEoCBIPCgd2ZXJzaW9uGAggASgFEg4KBm1pbGxpcxgJIAEoAxIpCgV1bnRpbBgKIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEAoIc2hpZWxkZWQYCyABKAgSFgoOY29tcGVuc2F0ZWRfYnkYDCABKAkSEwoLaW50ZXJydXB0ZWQYDSABKAgSEAoIcmVwbGFjZXMYDiABKAkSCwoDa2V5GA8gASgJEg4KBmRvbWFpbhgQIAEoCRIPCgdyZXF1ZXN0GBEgASgJEg8KB3JlamVjdHMYEiABKAgSDQoFY2hpbGQYEyABKAgSEQoJdmFsaWRhdGVkGBQgASgIEg4KBmlubGluZRgVIAEoCBIoCgZicmFuY2gYFiADKAsyGC5wYXdsLmFwaS52MS5CcmFuY2hMZXZlbBIUCgxicmFuY2hfa25vd24YFyABKAgSDgoGam9pbmVkGBggASgIEhQKDHNlZW5fZmFpbHVyZRgZIAEoDRIPCgdoYW5kbGVyGBogASgIEg4KBnN0cmljdBgbIAEoCBIPCgdyZXBlYXRzGBwgASgJEjIKCGNvbmZsaWN0GB0gASgOMiAucGF3bC5hcGkudjEuTmV3Q2FsbC5LZXlDb25mbGljdBISCgptYXlfcmVwZWF0GB4gASgJEhMKC21vdmVkX3ZhbHVlGB8gASgIEhQKDHJhaXNlX2Vycm9ycxhLIAEoCBIQCghsb2NhdGlvbhhMIAEoCRIOCgZmaWVsZHMYTSABKAkiNgoLS2V5Q29uZmxpY3QSCAoESk9JThAAEggKBEZBSUwQARITCg9GQUlMX0lGX1JVTk5JTkcQAiLjBgoMUmVjb3JkZWRDYWxsEgoKAmlkGAEgASgNEgsKA3JlZhgCIAEoCRIjCgRraW5kGAMgASgOMhUucGF3bC5hcGkudjEuQ2FsbEtpbmQSDAoEbmFtZRgEIAEoCRIOCgZkaWdlc3QYBSABKAYSMgoHb3V0Y29tZRgGIAEoDjIhLnBhd2wuYXBpLnYxLlJlY29yZGVkQ2FsbC5PdXRjb21lEg0KBWVudHJ5GAcgASgNEg4KBm91dHB1dBgIIAEoCRIOCgZyZWFzb24YCSABKAkSFAoMY29tcGVuc2F0aW9uGAogASgIEhYKDmNvbXBlbnNhdGVkX2J5GAsgASgJEhkKEWNoYW5nZWRfYXJndW1lbnRzGAwgASgIEg8KB2NsZWFudXAYDSABKAgSDwoHcmVxdWVzdBgOIAEoCRITCgt1bnZhbGlkYXRlZBgPIAEoCBIOCgZpbmxpbmUYECABKAgSKAoGYnJhbmNoGBEgAygLMhgucGF3bC5hcGkudjEuQnJhbmNoTGV2ZWwSDgoGc3RyaWN0GBIgASgIEgsKA2tleRgTIAEoCRIXCg91bmtub3duX291dGNvbWUYFCABKAgSDwoHcmV0cmllZBgVIAEoCBIVCg1hZnRlcl9mYWlsdXJlGBYgASgIEg8KB2hhbmRsZXIYFyABKAgSDwoHcmVmdXNlZBgYIAEoCBIMCgRoZWxkGBkgASgIEhEKCXVuZGVjaWRlZBgaIAEoCBIPCgdzYW1lX2FzGBsgASgJEg8KB2Fycml2YWwYKCABKA0SEgoKZGVsaXZlcl9hdBgpIAEoDRIRCglvdmVydGFrZW4YSiABKAgSFAoMZW5kZWRfbWlsbGlzGEsgASgDEhQKDGNsb2NrX21pbGxpcxhMIAEoAxIWCg5yZXN1bHRfaGlzdG9yeRhNIAEoCRIUCgxrZWVwc19zaWduYWwYTiABKAgSDQoFaW5wdXQYTyABKAkSEQoJY2hpbGRfa2V5GFAgASgJEhoKEmFyZ3VtZW50X2hpc3RvcmllcxhRIAEoCSJYCgdPdXRjb21lEggKBE9QRU4QABINCglDT01QTEVURUQQARIKCgZGQUlMRUQQAhINCglUSU1FRF9PVVQQAxIMCghDQU5DRUxFRBAEEgsKB0RST1BQRUQQBSL6AQoHSm91cm5hbBIPCgd0YXNrX2lkGAEgASgJEg8KB2VudHJpZXMYAiABKA0SKAoFY2FsbHMYAyADKAsyGS5wYXdsLmFwaS52MS5SZWNvcmRlZENhbGwSDAoEbmV4dBgEIAEoDRIpCgZjYWxsZXIYBSABKAsyGS5wYXdsLmFwaS52MS5JbmxpbmVDYWxsZXISKQoFcnVsZXMYBiABKA4yGi5wYXdsLmFwaS52MS5GdW5jdGlvblJ1bGVzEhIKCmNvZGVfb3JkZXIYByABKAgSFAoMYmVnYW5fbWlsbGlzGEsgASgDEhUKDWZpZWxkX29yaWdpbnMYWiABKAkiYAoMSW5saW5lQ2FsbGVyEgwKBG5hbWUYASABKAkSDwoHdmVyc2lvbhgCIAEoBRINCgVpbnB1dBgDIAEoCRISCgp2YWx1ZV9zZWVkGAQgASgMEg4KBmxvYWRlZBgFIAEoCCKyBAoNQWR2YW5jZVJlcG9ydBINCgVrbm93bhgBIAEoDRIlCgRkb25lGAIgASgLMhcucGF3bC5hcGkudjEuU3RlcFJlc3VsdBIjCgVjYWxscxgDIAMoCzIULnBhd2wuYXBpLnYxLk5ld0NhbGwSDQoFZHJvcHMYBCADKAkSLwoHc3VzcGVuZBgFIAEoCzIcLnBhd2wuYXBpLnYxLlN1c3BlbmRGdW5jdGlvbkgAEi0KBnJldHVybhgGIAEoCzIbLnBhd2wuYXBpLnYxLlJldHVybkZ1bmN0aW9uSAASKQoEZmFpbBgHIAEoCzIZLnBhd2wuYXBpLnYxLkZhaWxGdW5jdGlvbkgAEi8KCGNhbmNlbGVkGAggASgLMhsucGF3bC5hcGkudjEuQ2FuY2VsRnVuY3Rpb25IABIxCghjb250aW51ZRgJIAEoCzIdLnBhd2wuYXBpLnYxLkNvbnRpbnVlRnVuY3Rpb25IABIQCghwcm90b2NvbBgKIAEoDRISCgppbnRlcnJ1cHRzGAsgAygJEiQKBW5vdGVzGAwgAygLMhUucGF3bC5hcGkudjEuQ2FsbE5vdGUSDwoHcGFydGlhbBgNIAEoCBIpCgVydWxlcxgOIAEoDjIaLnBhd2wuYXBpLnYxLkZ1bmN0aW9uUnVsZXMSDgoGc3RyaWN0GA8gASgIEhIKCmNvZGVfb3JkZXIYSiABKAgSFAoMY2xvY2tfbWlsbGlzGEsgASgDQgYKBHRoZW4i8wEKCENhbGxOb3RlEgsKA3JlZhgBIAEoCRIoCgRraW5kGAIgASgOMhoucGF3bC5hcGkudjEuQ2FsbE5vdGUuS2luZBIOCgZyZWFzb24YAyABKAkSEgoKZGVsaXZlcl9hdBgKIAEoDSKLAQoES2luZBIUChBLSU5EX1VOU1BFQ0lGSUVEEAASFQoRQ0hBTkdFRF9BUkdVTUVOVFMQARILCgdDTEVBTlVQEAISEwoPUkVKRUNURURfU0lHTkFMEAMSCgoGVU5VU0VEEAQSDAoIQUNDRVBURUQQBRILCgdSRUFDSEVEEAYSDQoJUkVPUkRFUkVEEAciPAoKU3RlcFJlc3VsdBIPCgd0YXNrX2lkGAEgASgJEg0KBWxlYXNlGAIgASgEEg4KBm91dHB1dBgDIAEoCSIRCg9TdXNwZW5kRnVuY3Rpb24iTQoOUmV0dXJuRnVuY3Rpb24SDgoGb3V0cHV0GAEgASgJEhQKDGVudGl0eV9zdGF0ZRgCIAEoCRIVCg1kZWxldGVfZW50aXR5GAMgASgIImgKDEZhaWxGdW5jdGlvbhIOCgZyZWFzb24YASABKAkSDgoGb3V0cHV0GAIgASgJEg0KBWNhdXNlGAMgASgJEhEKCXVuaGFuZGxlZBgEIAMoCRIWCg5pbnB1dF9yZWplY3RlZBgPIAEoCCIQCg5DYW5jZWxGdW5jdGlvbiKXAQoQQ29udGludWVGdW5jdGlvbhINCgVpbnB1dBgBIAEoCRJCCg1jb21wZW5zYXRpb25zGAIgASgOMisucGF3bC5hcGkudjEuQ29udGludWVGdW5jdGlvbi5Db21wZW5zYXRpb25zIjAKDUNvbXBlbnNhdGlvbnMSCAoESE9MRBAAEggKBEtFRVAQARILCgdESVNDQVJEEAIiWwoNQWR2YW5jZVJlc3VsdBIPCgdlbnRyaWVzGAEgASgNEhAKCHJlbGVhc2VkGAIgASgIEicKBWNhbGxzGAMgAygLMhgucGF3bC5hcGkudjEuQ2FsbFJlY2VpcHQigAEKC0NhbGxSZWNlaXB0EgoKAmlkGAEgASgNEg8KB3Rhc2tfaWQYAiABKAkSDQoFbGVhc2UYAyABKAQSFwoPcmVzcG9uc2VfbWlsbGlzGAQgASgDEhcKD2lkZW1wb3RlbmN5X2tleRgFIAEoCRITCgt0cmFjZXBhcmVudBgGIAEoCSKAAQoKUmVhZFJlcG9ydBIMCgRmcm9tGAEgASgNEhMKC2Fib3ZlX2VudHJ5GAIgASgNEhAKCHByb3RvY29sGAMgASgNEhYKDmZ1bmN0aW9uX2xlYXNlGAQgASgEEhUKDW9yZGVyZWRfaW5ib3gYCiABKAgSDgoGaW5wdXRzGAsgASgIKtwCCghDYWxsS2luZBIZChVDQUxMX0tJTkRfVU5TUEVDSUZJRUQQABISCg5DQUxMX0tJTkRfU1RFUBABEhIKDkNBTExfS0lORF9UQVNLEAISEwoPQ0FMTF9LSU5EX0NISUxEEAMSEwoPQ0FMTF9LSU5EX1NUQVJUEAQSEwoPQ0FMTF9LSU5EX1NMRUVQEAUSFAoQQ0FMTF9LSU5EX1NJR05BTBAGEhMKD0NBTExfS0lORF9WQUxVRRAHEhMKD0NBTExfS0lORF9TVEFURRAIEhoKFkNBTExfS0lORF9DT01QRU5TQVRJT04QCRIaChZDQUxMX0tJTkRfQ0FOQ0VMTEFUSU9OEAoSFQoRQ0FMTF9LSU5EX1JFUVVFU1QQCxITCg9DQUxMX0tJTkRfUkVQTFkQDBIWChJDQUxMX0tJTkRfQ0FMTEJBQ0sQDRISCg5DQUxMX0tJTkRfU0VORBAOKnoKDUZ1bmN0aW9uUnVsZXMSHgoaRlVOQ1RJT05fUlVMRVNfVU5TUEVDSUZJRUQQABIXChNGVU5DVElPTl9SVUxFU19WMF8zEAESFwoTRlVOQ1RJT05fUlVMRVNfVjBfNBACEhcKE0ZVTkNUSU9OX1JVTEVTX1YwXzYQAzKqBAoPRnVuY3Rpb25TZXJ2aWNlElwKCFJlZ2lzdGVyEiQucGF3bC5hcGkudjEuUmVnaXN0ZXJGdW5jdGlvblJlcXVlc3QaJS5wYXdsLmFwaS52MS5SZWdpc3RlckZ1bmN0aW9uUmVzcG9uc2UiA5ACAhJbCg1SZWdpc3RlclN0ZXBzEiEucGF3bC5hcGkudjEuUmVnaXN0ZXJTdGVwc1JlcXVlc3QaIi5wYXdsLmFwaS52MS5SZWdpc3RlclN0ZXBzUmVzcG9uc2UiA5ACAhJUCghUcmlnZ2VycxIgLnBhd2wuYXBpLnYxLkxpc3RUcmlnZ2Vyc1JlcXVlc3QaIS5wYXdsLmFwaS52MS5MaXN0VHJpZ2dlcnNSZXNwb25zZSIDkAIBEmMKB1JlbW92ZWQSKC5wYXdsLmFwaS52MS5MaXN0UmVtb3ZlZEZ1bmN0aW9uc1JlcXVlc3QaKS5wYXdsLmFwaS52MS5MaXN0UmVtb3ZlZEZ1bmN0aW9uc1Jlc3BvbnNlIgOQAgESVAoIRmVhdHVyZXMSIC5wYXdsLmFwaS52MS5MaXN0RmVhdHVyZXNSZXF1ZXN0GiEucGF3bC5hcGkudjEuTGlzdEZlYXR1cmVzUmVzcG9uc2UiA5ACARJLCgVDYWxscxIdLnBhd2wuYXBpLnYxLkxpc3RDYWxsc1JlcXVlc3QaHi5wYXdsLmFwaS52MS5MaXN0Q2FsbHNSZXNwb25zZSIDkAIBQjRaMmdpdGh1Yi5jb20vcGF3bGhxL3Bhd2wvcHJvdG8vZ2VuL3Bhd2wvYXBpL3YxO2FwaXYxYgZwcm90bzM", [file_google_protobuf_timestamp, file_pawl_api_v1_call, file_pawl_api_v1_common]);
 
 /**
  * @generated from message pawl.api.v1.RegisterFunctionRequest
@@ -118,6 +118,13 @@ export type RegisterFunctionRequest = Message<"pawl.api.v1.RegisterFunctionReque
    * @generated from field: uint32 state_version = 92;
    */
   stateVersion: number;
+
+  /**
+   * The fields of the input and the result. The server ignores them unless protocol is set.
+   *
+   * @generated from field: pawl.api.v1.PayloadFields fields = 93;
+   */
+  fields?: PayloadFields | undefined;
 };
 
 /**
@@ -126,6 +133,31 @@ export type RegisterFunctionRequest = Message<"pawl.api.v1.RegisterFunctionReque
  */
 export const RegisterFunctionRequestSchema: GenMessage<RegisterFunctionRequest> = /*@__PURE__*/
   messageDesc(file_pawl_api_v1_function, 0);
+
+/**
+ * PayloadFields declares the fields of an input and of a result; see docs/internals/renamed-fields.md. Each is a
+ * JSON text, or empty if the type is unknown. The server ignores one that exceeds 8 KiB.
+ *
+ * @generated from message pawl.api.v1.PayloadFields
+ */
+export type PayloadFields = Message<"pawl.api.v1.PayloadFields"> & {
+  /**
+   * @generated from field: string input = 1;
+   */
+  input: string;
+
+  /**
+   * @generated from field: string result = 2;
+   */
+  result: string;
+};
+
+/**
+ * Describes the message pawl.api.v1.PayloadFields.
+ * Use `create(PayloadFieldsSchema)` to create a new message.
+ */
+export const PayloadFieldsSchema: GenMessage<PayloadFields> = /*@__PURE__*/
+  messageDesc(file_pawl_api_v1_function, 1);
 
 /**
  * FunctionSettings holds the settings that a function declares in code.
@@ -166,7 +198,7 @@ export type FunctionSettings = Message<"pawl.api.v1.FunctionSettings"> & {
  * Use `create(FunctionSettingsSchema)` to create a new message.
  */
 export const FunctionSettingsSchema: GenMessage<FunctionSettings> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 1);
+  messageDesc(file_pawl_api_v1_function, 2);
 
 /**
  * ToolDeclaration is the default description of an MCP tool. An operator's edit overrides it.
@@ -207,7 +239,7 @@ export type ToolDeclaration = Message<"pawl.api.v1.ToolDeclaration"> & {
  * Use `create(ToolDeclarationSchema)` to create a new message.
  */
 export const ToolDeclarationSchema: GenMessage<ToolDeclaration> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 2);
+  messageDesc(file_pawl_api_v1_function, 3);
 
 /**
  * RequestDeclaration declares a request that callers can send to a running function.
@@ -235,6 +267,13 @@ export type RequestDeclaration = Message<"pawl.api.v1.RequestDeclaration"> & {
    * @generated from field: pawl.api.v1.ToolDeclaration tool = 3;
    */
   tool?: ToolDeclaration | undefined;
+
+  /**
+   * The fields of the payload and the reply.
+   *
+   * @generated from field: pawl.api.v1.PayloadFields fields = 4;
+   */
+  fields?: PayloadFields | undefined;
 };
 
 /**
@@ -242,7 +281,7 @@ export type RequestDeclaration = Message<"pawl.api.v1.RequestDeclaration"> & {
  * Use `create(RequestDeclarationSchema)` to create a new message.
  */
 export const RequestDeclarationSchema: GenMessage<RequestDeclaration> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 3);
+  messageDesc(file_pawl_api_v1_function, 4);
 
 /**
  * @generated from message pawl.api.v1.RegisterFunctionResponse
@@ -287,7 +326,7 @@ export type RegisterFunctionResponse = Message<"pawl.api.v1.RegisterFunctionResp
  * Use `create(RegisterFunctionResponseSchema)` to create a new message.
  */
 export const RegisterFunctionResponseSchema: GenMessage<RegisterFunctionResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 4);
+  messageDesc(file_pawl_api_v1_function, 5);
 
 /**
  * @generated from message pawl.api.v1.TriggerList
@@ -306,7 +345,7 @@ export type TriggerList = Message<"pawl.api.v1.TriggerList"> & {
  * Use `create(TriggerListSchema)` to create a new message.
  */
 export const TriggerListSchema: GenMessage<TriggerList> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 5);
+  messageDesc(file_pawl_api_v1_function, 6);
 
 /**
  * Trigger declares a schedule or an event handler named FUNCTION.NAME, which starts the function.
@@ -348,7 +387,7 @@ export type Trigger = Message<"pawl.api.v1.Trigger"> & {
  * Use `create(TriggerSchema)` to create a new message.
  */
 export const TriggerSchema: GenMessage<Trigger> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 6);
+  messageDesc(file_pawl_api_v1_function, 7);
 
 /**
  * CronTrigger has the settings of a schedule; see ScheduleService.
@@ -400,7 +439,7 @@ export type CronTrigger = Message<"pawl.api.v1.CronTrigger"> & {
  * Use `create(CronTriggerSchema)` to create a new message.
  */
 export const CronTriggerSchema: GenMessage<CronTrigger> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 7);
+  messageDesc(file_pawl_api_v1_function, 8);
 
 /**
  * EventTrigger starts the function with each message of an event as its input.
@@ -435,7 +474,7 @@ export type EventTrigger = Message<"pawl.api.v1.EventTrigger"> & {
  * Use `create(EventTriggerSchema)` to create a new message.
  */
 export const EventTriggerSchema: GenMessage<EventTrigger> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 8);
+  messageDesc(file_pawl_api_v1_function, 9);
 
 /**
  * Declaration is the state of a trigger, or of the defaults of a step.
@@ -468,7 +507,7 @@ export type Declaration = Message<"pawl.api.v1.Declaration"> & {
  * Use `create(DeclarationSchema)` to create a new message.
  */
 export const DeclarationSchema: GenMessage<Declaration> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 9);
+  messageDesc(file_pawl_api_v1_function, 10);
 
 /**
  * @generated from enum pawl.api.v1.Declaration.State
@@ -533,7 +572,7 @@ export enum Declaration_State {
  * Describes the enum pawl.api.v1.Declaration.State.
  */
 export const Declaration_StateSchema: GenEnum<Declaration_State> = /*@__PURE__*/
-  enumDesc(file_pawl_api_v1_function, 9, 0);
+  enumDesc(file_pawl_api_v1_function, 10, 0);
 
 /**
  * @generated from message pawl.api.v1.RegisterStepsRequest
@@ -552,6 +591,14 @@ export type RegisterStepsRequest = Message<"pawl.api.v1.RegisterStepsRequest"> &
    * @generated from field: string domain = 60;
    */
   domain: string;
+
+  /**
+   * The lowest name among the worker's functions, if it has any. It distinguishes the fields of two programs
+   * that have a step with the same name.
+   *
+   * @generated from field: string program = 61;
+   */
+  program: string;
 };
 
 /**
@@ -559,7 +606,7 @@ export type RegisterStepsRequest = Message<"pawl.api.v1.RegisterStepsRequest"> &
  * Use `create(RegisterStepsRequestSchema)` to create a new message.
  */
 export const RegisterStepsRequestSchema: GenMessage<RegisterStepsRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 10);
+  messageDesc(file_pawl_api_v1_function, 11);
 
 /**
  * StepDefaults holds the options that a step declares in code. Unset fields keep Pawl's defaults.
@@ -621,6 +668,13 @@ export type StepDefaults = Message<"pawl.api.v1.StepDefaults"> & {
    * @generated from field: optional bool park = 9;
    */
   park?: boolean | undefined;
+
+  /**
+   * The fields of the step's input and result. They are not an option.
+   *
+   * @generated from field: pawl.api.v1.PayloadFields fields = 10;
+   */
+  fields?: PayloadFields | undefined;
 };
 
 /**
@@ -628,7 +682,7 @@ export type StepDefaults = Message<"pawl.api.v1.StepDefaults"> & {
  * Use `create(StepDefaultsSchema)` to create a new message.
  */
 export const StepDefaultsSchema: GenMessage<StepDefaults> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 11);
+  messageDesc(file_pawl_api_v1_function, 12);
 
 /**
  * @generated from enum pawl.api.v1.StepDefaults.Backoff
@@ -659,7 +713,7 @@ export enum StepDefaults_Backoff {
  * Describes the enum pawl.api.v1.StepDefaults.Backoff.
  */
 export const StepDefaults_BackoffSchema: GenEnum<StepDefaults_Backoff> = /*@__PURE__*/
-  enumDesc(file_pawl_api_v1_function, 11, 0);
+  enumDesc(file_pawl_api_v1_function, 12, 0);
 
 /**
  * @generated from message pawl.api.v1.RegisterStepsResponse
@@ -683,7 +737,7 @@ export type RegisterStepsResponse = Message<"pawl.api.v1.RegisterStepsResponse">
  * Use `create(RegisterStepsResponseSchema)` to create a new message.
  */
 export const RegisterStepsResponseSchema: GenMessage<RegisterStepsResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 12);
+  messageDesc(file_pawl_api_v1_function, 13);
 
 /**
  * @generated from message pawl.api.v1.ListTriggersRequest
@@ -707,7 +761,7 @@ export type ListTriggersRequest = Message<"pawl.api.v1.ListTriggersRequest"> & {
  * Use `create(ListTriggersRequestSchema)` to create a new message.
  */
 export const ListTriggersRequestSchema: GenMessage<ListTriggersRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 13);
+  messageDesc(file_pawl_api_v1_function, 14);
 
 /**
  * @generated from message pawl.api.v1.ListTriggersResponse
@@ -729,7 +783,7 @@ export type ListTriggersResponse = Message<"pawl.api.v1.ListTriggersResponse"> &
  * Use `create(ListTriggersResponseSchema)` to create a new message.
  */
 export const ListTriggersResponseSchema: GenMessage<ListTriggersResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 14);
+  messageDesc(file_pawl_api_v1_function, 15);
 
 /**
  * DeclaredTrigger is a trigger as its function last declared it.
@@ -774,7 +828,48 @@ export type DeclaredTrigger = Message<"pawl.api.v1.DeclaredTrigger"> & {
  * Use `create(DeclaredTriggerSchema)` to create a new message.
  */
 export const DeclaredTriggerSchema: GenMessage<DeclaredTrigger> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 15);
+  messageDesc(file_pawl_api_v1_function, 16);
+
+/**
+ * @generated from message pawl.api.v1.ListRemovedFunctionsRequest
+ */
+export type ListRemovedFunctionsRequest = Message<"pawl.api.v1.ListRemovedFunctionsRequest"> & {
+  /**
+   * The names of all functions and steps of the program; at most 1,024 together.
+   *
+   * @generated from field: repeated string functions = 1;
+   */
+  functions: string[];
+
+  /**
+   * @generated from field: repeated string steps = 2;
+   */
+  steps: string[];
+};
+
+/**
+ * Describes the message pawl.api.v1.ListRemovedFunctionsRequest.
+ * Use `create(ListRemovedFunctionsRequestSchema)` to create a new message.
+ */
+export const ListRemovedFunctionsRequestSchema: GenMessage<ListRemovedFunctionsRequest> = /*@__PURE__*/
+  messageDesc(file_pawl_api_v1_function, 17);
+
+/**
+ * @generated from message pawl.api.v1.ListRemovedFunctionsResponse
+ */
+export type ListRemovedFunctionsResponse = Message<"pawl.api.v1.ListRemovedFunctionsResponse"> & {
+  /**
+   * @generated from field: repeated string functions = 1;
+   */
+  functions: string[];
+};
+
+/**
+ * Describes the message pawl.api.v1.ListRemovedFunctionsResponse.
+ * Use `create(ListRemovedFunctionsResponseSchema)` to create a new message.
+ */
+export const ListRemovedFunctionsResponseSchema: GenMessage<ListRemovedFunctionsResponse> = /*@__PURE__*/
+  messageDesc(file_pawl_api_v1_function, 18);
 
 /**
  * @generated from message pawl.api.v1.ListFeaturesRequest
@@ -787,7 +882,7 @@ export type ListFeaturesRequest = Message<"pawl.api.v1.ListFeaturesRequest"> & {
  * Use `create(ListFeaturesRequestSchema)` to create a new message.
  */
 export const ListFeaturesRequestSchema: GenMessage<ListFeaturesRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 16);
+  messageDesc(file_pawl_api_v1_function, 19);
 
 /**
  * @generated from message pawl.api.v1.ListFeaturesResponse
@@ -808,7 +903,7 @@ export type ListFeaturesResponse = Message<"pawl.api.v1.ListFeaturesResponse"> &
  * Use `create(ListFeaturesResponseSchema)` to create a new message.
  */
 export const ListFeaturesResponseSchema: GenMessage<ListFeaturesResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 17);
+  messageDesc(file_pawl_api_v1_function, 20);
 
 /**
  * @generated from message pawl.api.v1.ListCallsRequest
@@ -830,6 +925,13 @@ export type ListCallsRequest = Message<"pawl.api.v1.ListCallsRequest"> & {
    * @generated from field: pawl.api.v1.Read read = 3;
    */
   read?: Read | undefined;
+
+  /**
+   * As in ReadReport.
+   *
+   * @generated from field: bool inputs = 4;
+   */
+  inputs: boolean;
 };
 
 /**
@@ -837,7 +939,7 @@ export type ListCallsRequest = Message<"pawl.api.v1.ListCallsRequest"> & {
  * Use `create(ListCallsRequestSchema)` to create a new message.
  */
 export const ListCallsRequestSchema: GenMessage<ListCallsRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 18);
+  messageDesc(file_pawl_api_v1_function, 21);
 
 /**
  * @generated from message pawl.api.v1.ListCallsResponse
@@ -859,7 +961,7 @@ export type ListCallsResponse = Message<"pawl.api.v1.ListCallsResponse"> & {
  * Use `create(ListCallsResponseSchema)` to create a new message.
  */
 export const ListCallsResponseSchema: GenMessage<ListCallsResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 19);
+  messageDesc(file_pawl_api_v1_function, 22);
 
 /**
  * NewCall is a call that a function makes for the first time.
@@ -1102,6 +1204,13 @@ export type NewCall = Message<"pawl.api.v1.NewCall"> & {
    * @generated from field: string location = 76;
    */
   location: string;
+
+  /**
+   * SIGNAL, CALLBACK, under the rules V0_6: the declaration of the payload's type, as in PayloadFields.
+   *
+   * @generated from field: string fields = 77;
+   */
+  fields: string;
 };
 
 /**
@@ -1109,7 +1218,7 @@ export type NewCall = Message<"pawl.api.v1.NewCall"> & {
  * Use `create(NewCallSchema)` to create a new message.
  */
 export const NewCallSchema: GenMessage<NewCall> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 20);
+  messageDesc(file_pawl_api_v1_function, 23);
 
 /**
  * KeyConflict is the behavior when an execution already has the call's key.
@@ -1143,10 +1252,10 @@ export enum NewCall_KeyConflict {
  * Describes the enum pawl.api.v1.NewCall.KeyConflict.
  */
 export const NewCall_KeyConflictSchema: GenEnum<NewCall_KeyConflict> = /*@__PURE__*/
-  enumDesc(file_pawl_api_v1_function, 20, 0);
+  enumDesc(file_pawl_api_v1_function, 23, 0);
 
 /**
- * RecordedCall is the current state of a call, without its arguments.
+ * RecordedCall is the current state of a call.
  *
  * @generated from message pawl.api.v1.RecordedCall
  */
@@ -1361,6 +1470,44 @@ export type RecordedCall = Message<"pawl.api.v1.RecordedCall"> & {
    * @generated from field: int64 clock_millis = 76;
    */
   clockMillis: bigint;
+
+  /**
+   * The remaining fields are set only under the rules V0_6; see docs/internals/renamed-fields.md.
+   * JSON object: the history of the fields of output. It is empty if no field can have been renamed.
+   *
+   * @generated from field: string result_history = 77;
+   */
+  resultHistory: string;
+
+  /**
+   * SIGNAL: the wait has timed out, and keeps a signal that the code could not read. If the timeout would fail
+   * the function, the worker sends the note REJECTED_SIGNAL instead.
+   *
+   * @generated from field: bool keeps_signal = 78;
+   */
+  keepsSignal: boolean;
+
+  /**
+   * The next fields are set only if the read has asked for inputs.
+   * JSON object: the arguments of an effect or a registration. It is empty if they exceed 10 MiB together with output.
+   *
+   * @generated from field: string input = 79;
+   */
+  input: string;
+
+  /**
+   * CHILD, START: as NewCall.key.
+   *
+   * @generated from field: string child_key = 80;
+   */
+  childKey: string;
+
+  /**
+   * JSON object: the history of the input fields of each step that may still receive input, by its name.
+   *
+   * @generated from field: string argument_histories = 81;
+   */
+  argumentHistories: string;
 };
 
 /**
@@ -1368,7 +1515,7 @@ export type RecordedCall = Message<"pawl.api.v1.RecordedCall"> & {
  * Use `create(RecordedCallSchema)` to create a new message.
  */
 export const RecordedCallSchema: GenMessage<RecordedCall> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 21);
+  messageDesc(file_pawl_api_v1_function, 24);
 
 /**
  * @generated from enum pawl.api.v1.RecordedCall.Outcome
@@ -1419,7 +1566,7 @@ export enum RecordedCall_Outcome {
  * Describes the enum pawl.api.v1.RecordedCall.Outcome.
  */
 export const RecordedCall_OutcomeSchema: GenEnum<RecordedCall_Outcome> = /*@__PURE__*/
-  enumDesc(file_pawl_api_v1_function, 21, 0);
+  enumDesc(file_pawl_api_v1_function, 24, 0);
 
 /**
  * Journal holds recorded calls of one execution.
@@ -1495,7 +1642,7 @@ export type Journal = Message<"pawl.api.v1.Journal"> & {
  * Use `create(JournalSchema)` to create a new message.
  */
 export const JournalSchema: GenMessage<Journal> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 22);
+  messageDesc(file_pawl_api_v1_function, 25);
 
 /**
  * InlineCaller describes the function that has called an inline step.
@@ -1539,7 +1686,7 @@ export type InlineCaller = Message<"pawl.api.v1.InlineCaller"> & {
  * Use `create(InlineCallerSchema)` to create a new message.
  */
 export const InlineCallerSchema: GenMessage<InlineCaller> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 23);
+  messageDesc(file_pawl_api_v1_function, 26);
 
 /**
  * AdvanceReport records a function's progress in one commit. The server applies its fields in order,
@@ -1691,7 +1838,7 @@ export type AdvanceReport = Message<"pawl.api.v1.AdvanceReport"> & {
  * Use `create(AdvanceReportSchema)` to create a new message.
  */
 export const AdvanceReportSchema: GenMessage<AdvanceReport> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 24);
+  messageDesc(file_pawl_api_v1_function, 27);
 
 /**
  * CallNote is something that a replay has learned about a recorded call.
@@ -1710,7 +1857,7 @@ export type CallNote = Message<"pawl.api.v1.CallNote"> & {
   kind: CallNote_Kind;
 
   /**
-   * REJECTED_SIGNAL: the field and the problem.
+   * REJECTED_SIGNAL, and ACCEPTED for a signal: the field and the problem.
    *
    * @generated from field: string reason = 3;
    */
@@ -1729,7 +1876,7 @@ export type CallNote = Message<"pawl.api.v1.CallNote"> & {
  * Use `create(CallNoteSchema)` to create a new message.
  */
 export const CallNoteSchema: GenMessage<CallNote> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 25);
+  messageDesc(file_pawl_api_v1_function, 28);
 
 /**
  * @generated from enum pawl.api.v1.CallNote.Kind
@@ -1771,7 +1918,8 @@ export enum CallNote_Kind {
   UNUSED = 4,
 
   /**
-   * The request or callback that the call has received fits its type.
+   * The request or callback that the call has received fits its type. With a reason, it marks a signal
+   * that does not fit, and whose error the code has received.
    *
    * @generated from enum value: ACCEPTED = 5;
    */
@@ -1796,7 +1944,7 @@ export enum CallNote_Kind {
  * Describes the enum pawl.api.v1.CallNote.Kind.
  */
 export const CallNote_KindSchema: GenEnum<CallNote_Kind> = /*@__PURE__*/
-  enumDesc(file_pawl_api_v1_function, 25, 0);
+  enumDesc(file_pawl_api_v1_function, 28, 0);
 
 /**
  * @generated from message pawl.api.v1.StepResult
@@ -1825,7 +1973,7 @@ export type StepResult = Message<"pawl.api.v1.StepResult"> & {
  * Use `create(StepResultSchema)` to create a new message.
  */
 export const StepResultSchema: GenMessage<StepResult> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 26);
+  messageDesc(file_pawl_api_v1_function, 29);
 
 /**
  * @generated from message pawl.api.v1.SuspendFunction
@@ -1838,7 +1986,7 @@ export type SuspendFunction = Message<"pawl.api.v1.SuspendFunction"> & {
  * Use `create(SuspendFunctionSchema)` to create a new message.
  */
 export const SuspendFunctionSchema: GenMessage<SuspendFunction> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 27);
+  messageDesc(file_pawl_api_v1_function, 30);
 
 /**
  * @generated from message pawl.api.v1.ReturnFunction
@@ -1871,7 +2019,7 @@ export type ReturnFunction = Message<"pawl.api.v1.ReturnFunction"> & {
  * Use `create(ReturnFunctionSchema)` to create a new message.
  */
 export const ReturnFunctionSchema: GenMessage<ReturnFunction> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 28);
+  messageDesc(file_pawl_api_v1_function, 31);
 
 /**
  * @generated from message pawl.api.v1.FailFunction
@@ -1918,7 +2066,7 @@ export type FailFunction = Message<"pawl.api.v1.FailFunction"> & {
  * Use `create(FailFunctionSchema)` to create a new message.
  */
 export const FailFunctionSchema: GenMessage<FailFunction> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 29);
+  messageDesc(file_pawl_api_v1_function, 32);
 
 /**
  * @generated from message pawl.api.v1.CancelFunction
@@ -1931,7 +2079,7 @@ export type CancelFunction = Message<"pawl.api.v1.CancelFunction"> & {
  * Use `create(CancelFunctionSchema)` to create a new message.
  */
 export const CancelFunctionSchema: GenMessage<CancelFunction> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 30);
+  messageDesc(file_pawl_api_v1_function, 33);
 
 /**
  * @generated from message pawl.api.v1.ContinueFunction
@@ -1955,7 +2103,7 @@ export type ContinueFunction = Message<"pawl.api.v1.ContinueFunction"> & {
  * Use `create(ContinueFunctionSchema)` to create a new message.
  */
 export const ContinueFunctionSchema: GenMessage<ContinueFunction> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 31);
+  messageDesc(file_pawl_api_v1_function, 34);
 
 /**
  * Compensations says what happens to the registered compensations.
@@ -1990,7 +2138,7 @@ export enum ContinueFunction_Compensations {
  * Describes the enum pawl.api.v1.ContinueFunction.Compensations.
  */
 export const ContinueFunction_CompensationsSchema: GenEnum<ContinueFunction_Compensations> = /*@__PURE__*/
-  enumDesc(file_pawl_api_v1_function, 31, 0);
+  enumDesc(file_pawl_api_v1_function, 34, 0);
 
 /**
  * AdvanceResult is the response to an AdvanceReport.
@@ -2026,7 +2174,7 @@ export type AdvanceResult = Message<"pawl.api.v1.AdvanceResult"> & {
  * Use `create(AdvanceResultSchema)` to create a new message.
  */
 export const AdvanceResultSchema: GenMessage<AdvanceResult> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 32);
+  messageDesc(file_pawl_api_v1_function, 35);
 
 /**
  * CallReceipt confirms that a call is recorded.
@@ -2077,7 +2225,7 @@ export type CallReceipt = Message<"pawl.api.v1.CallReceipt"> & {
  * Use `create(CallReceiptSchema)` to create a new message.
  */
 export const CallReceiptSchema: GenMessage<CallReceipt> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 33);
+  messageDesc(file_pawl_api_v1_function, 36);
 
 /**
  * ReadReport asks for a page of the recorded calls of a leased function. A page has about 1 MiB, or
@@ -2121,6 +2269,14 @@ export type ReadReport = Message<"pawl.api.v1.ReadReport"> & {
    * @generated from field: bool ordered_inbox = 10;
    */
   orderedInbox: boolean;
+
+  /**
+   * For a forward-only execution: also return the arguments of the calls, and the field histories that only
+   * unregistered code needs.
+   *
+   * @generated from field: bool inputs = 11;
+   */
+  inputs: boolean;
 };
 
 /**
@@ -2128,7 +2284,7 @@ export type ReadReport = Message<"pawl.api.v1.ReadReport"> & {
  * Use `create(ReadReportSchema)` to create a new message.
  */
 export const ReadReportSchema: GenMessage<ReadReport> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_function, 34);
+  messageDesc(file_pawl_api_v1_function, 37);
 
 /**
  * CallKind is the kind of a call that a function makes.
@@ -2329,6 +2485,17 @@ export const FunctionService: GenService<{
     methodKind: "unary";
     input: typeof ListTriggersRequestSchema;
     output: typeof ListTriggersResponseSchema;
+  },
+  /**
+   * Removed returns the forward-only functions that the deployed version of a program serves, and that the
+   * given version lacks. The deployed version is the most similar build or worker.
+   *
+   * @generated from rpc pawl.api.v1.FunctionService.Removed
+   */
+  removed: {
+    methodKind: "unary";
+    input: typeof ListRemovedFunctionsRequestSchema;
+    output: typeof ListRemovedFunctionsResponseSchema;
   },
   /**
    * Features returns the optional features that all nodes support. An older node ignores unknown

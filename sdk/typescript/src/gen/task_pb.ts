@@ -558,7 +558,8 @@ export type LeasedTask = Message<"pawl.api.v1.LeasedTask"> & {
 
   /**
    * For the task of a function: a JSON object whose lists "input" and "state" have the field declarations of the code
-   * that may have written that data. It is empty if no declaration has changed. See docs/internals/renamed-fields.md.
+   * that may have written that data. For a forward-only function and its steps, the member "history" has the history of
+   * the input's fields. It is empty if no declaration has changed. See docs/internals/renamed-fields.md.
    *
    * @generated from field: string field_origins = 90;
    */

@@ -140,7 +140,8 @@ type ResolveCallRequest_Action int32
 
 const (
 	ResolveCallRequest_ACTION_UNSPECIFIED ResolveCallRequest_Action = 0
-	// Complete a waiting call with result, without running it.
+	// Complete a waiting call with result, without running it. It also replaces an operator's result on
+	// which the function has stalled.
 	ResolveCallRequest_RESULT ResolveCallRequest_Action = 1
 	// Fail a waiting call. Its function receives the error, and a compensation is given up.
 	ResolveCallRequest_ERROR ResolveCallRequest_Action = 2
@@ -4102,7 +4103,9 @@ type ResolveCallResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Position string                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
 	// Set if call is a reference name, and the execution has had an earlier round.
-	Warning       string `protobuf:"bytes,2,opt,name=warning,proto3" json:"warning,omitempty"`
+	Warning string `protobuf:"bytes,2,opt,name=warning,proto3" json:"warning,omitempty"`
+	// Set if the result was accepted although it lacks a field of the declared type.
+	ResultProblem string `protobuf:"bytes,3,opt,name=result_problem,json=resultProblem,proto3" json:"result_problem,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4147,6 +4150,13 @@ func (x *ResolveCallResponse) GetPosition() string {
 func (x *ResolveCallResponse) GetWarning() string {
 	if x != nil {
 		return x.Warning
+	}
+	return ""
+}
+
+func (x *ResolveCallResponse) GetResultProblem() string {
+	if x != nil {
+		return x.ResultProblem
 	}
 	return ""
 }
@@ -6166,7 +6176,9 @@ type Remedy struct {
 	// JSON object: the last error, as in Execution.stall_error.
 	Error string `protobuf:"bytes,8,opt,name=error,proto3" json:"error,omitempty"`
 	// The value for ResolveCallRequest.call. It never selects another call.
-	CallId        string `protobuf:"bytes,9,opt,name=call_id,json=callId,proto3" json:"call_id,omitempty"`
+	CallId string `protobuf:"bytes,9,opt,name=call_id,json=callId,proto3" json:"call_id,omitempty"`
+	// If actions has RESULT: the result that the code expects, for a person to read. It is empty if the type is unknown.
+	ResultShape   string `protobuf:"bytes,10,opt,name=result_shape,json=resultShape,proto3" json:"result_shape,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6260,6 +6272,13 @@ func (x *Remedy) GetError() string {
 func (x *Remedy) GetCallId() string {
 	if x != nil {
 		return x.CallId
+	}
+	return ""
+}
+
+func (x *Remedy) GetResultShape() string {
+	if x != nil {
+		return x.ResultShape
 	}
 	return ""
 }
@@ -7688,10 +7707,11 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x05AGAIN\x10\x03\x12\f\n" +
 	"\bHAPPENED\x10\x04\x12\x10\n" +
 	"\fNOT_HAPPENED\x10\x05\x12\f\n" +
-	"\bNEW_WORK\x10\x06\"K\n" +
+	"\bNEW_WORK\x10\x06\"r\n" +
 	"\x13ResolveCallResponse\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\tR\bposition\x12\x18\n" +
-	"\awarning\x18\x02 \x01(\tR\awarning\"\xcf\x03\n" +
+	"\awarning\x18\x02 \x01(\tR\awarning\x12%\n" +
+	"\x0eresult_problem\x18\x03 \x01(\tR\rresultProblem\"\xcf\x03\n" +
 	"\x15RerunExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x17\n" +
 	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12\x1d\n" +
@@ -7886,7 +7906,7 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\adetails\x18O \x01(\tR\adetails\x12\"\n" +
 	"\n" +
 	"last_error\x18P \x01(\tH\x00R\tlastError\x88\x01\x01B\r\n" +
-	"\v_last_error\"\xa3\x02\n" +
+	"\v_last_error\"\xc6\x02\n" +
 	"\x06Remedy\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x1e\n" +
 	"\n" +
@@ -7898,7 +7918,9 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\aactions\x18\x06 \x03(\x0e2&.pawl.api.v1.ResolveCallRequest.ActionR\aactions\x12'\n" +
 	"\x0fidempotency_key\x18\a \x01(\tR\x0eidempotencyKey\x12\x14\n" +
 	"\x05error\x18\b \x01(\tR\x05error\x12\x17\n" +
-	"\acall_id\x18\t \x01(\tR\x06callId\"c\n" +
+	"\acall_id\x18\t \x01(\tR\x06callId\x12!\n" +
+	"\fresult_shape\x18\n" +
+	" \x01(\tR\vresultShape\"c\n" +
 	"\x17InspectExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12%\n" +
 	"\x04read\x18\x02 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"\xa8\x04\n" +

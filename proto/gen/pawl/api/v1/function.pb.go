@@ -249,7 +249,7 @@ func (x Declaration_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Declaration_State.Descriptor instead.
 func (Declaration_State) EnumDescriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{9, 0}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{10, 0}
 }
 
 type StepDefaults_Backoff int32
@@ -301,7 +301,7 @@ func (x StepDefaults_Backoff) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StepDefaults_Backoff.Descriptor instead.
 func (StepDefaults_Backoff) EnumDescriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{11, 0}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{12, 0}
 }
 
 // KeyConflict is the behavior when an execution already has the call's key.
@@ -354,7 +354,7 @@ func (x NewCall_KeyConflict) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use NewCall_KeyConflict.Descriptor instead.
 func (NewCall_KeyConflict) EnumDescriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{20, 0}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{23, 0}
 }
 
 type RecordedCall_Outcome int32
@@ -417,7 +417,7 @@ func (x RecordedCall_Outcome) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RecordedCall_Outcome.Descriptor instead.
 func (RecordedCall_Outcome) EnumDescriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{21, 0}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{24, 0}
 }
 
 type CallNote_Kind int32
@@ -434,7 +434,8 @@ const (
 	// The code has not made this recorded call, so it has not acted on the result. Every report that is
 	// not partial repeats the note while it applies.
 	CallNote_UNUSED CallNote_Kind = 4
-	// The request or callback that the call has received fits its type.
+	// The request or callback that the call has received fits its type. With a reason, it marks a signal
+	// that does not fit, and whose error the code has received.
 	CallNote_ACCEPTED CallNote_Kind = 5
 	// The code has made the held call, and the run has passed verification.
 	CallNote_REACHED CallNote_Kind = 6
@@ -490,7 +491,7 @@ func (x CallNote_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CallNote_Kind.Descriptor instead.
 func (CallNote_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{25, 0}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{28, 0}
 }
 
 // Compensations says what happens to the registered compensations.
@@ -544,7 +545,7 @@ func (x ContinueFunction_Compensations) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ContinueFunction_Compensations.Descriptor instead.
 func (ContinueFunction_Compensations) EnumDescriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{31, 0}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{34, 0}
 }
 
 type RegisterFunctionRequest struct {
@@ -577,7 +578,9 @@ type RegisterFunctionRequest struct {
 	InputFields string `protobuf:"bytes,90,opt,name=input_fields,json=inputFields,proto3" json:"input_fields,omitempty"`
 	StateFields string `protobuf:"bytes,91,opt,name=state_fields,json=stateFields,proto3" json:"state_fields,omitempty"`
 	// For a method: the state version of its entity, from 1. 0 means that it is unknown.
-	StateVersion  uint32 `protobuf:"varint,92,opt,name=state_version,json=stateVersion,proto3" json:"state_version,omitempty"`
+	StateVersion uint32 `protobuf:"varint,92,opt,name=state_version,json=stateVersion,proto3" json:"state_version,omitempty"`
+	// The fields of the input and the result. The server ignores them unless protocol is set.
+	Fields        *PayloadFields `protobuf:"bytes,93,opt,name=fields,proto3" json:"fields,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -710,6 +713,67 @@ func (x *RegisterFunctionRequest) GetStateVersion() uint32 {
 	return 0
 }
 
+func (x *RegisterFunctionRequest) GetFields() *PayloadFields {
+	if x != nil {
+		return x.Fields
+	}
+	return nil
+}
+
+// PayloadFields declares the fields of an input and of a result; see docs/internals/renamed-fields.md. Each is a
+// JSON text, or empty if the type is unknown. The server ignores one that exceeds 8 KiB.
+type PayloadFields struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Input         string                 `protobuf:"bytes,1,opt,name=input,proto3" json:"input,omitempty"`
+	Result        string                 `protobuf:"bytes,2,opt,name=result,proto3" json:"result,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PayloadFields) Reset() {
+	*x = PayloadFields{}
+	mi := &file_pawl_api_v1_function_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PayloadFields) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PayloadFields) ProtoMessage() {}
+
+func (x *PayloadFields) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_function_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PayloadFields.ProtoReflect.Descriptor instead.
+func (*PayloadFields) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *PayloadFields) GetInput() string {
+	if x != nil {
+		return x.Input
+	}
+	return ""
+}
+
+func (x *PayloadFields) GetResult() string {
+	if x != nil {
+		return x.Result
+	}
+	return ""
+}
+
 // FunctionSettings holds the settings that a function declares in code.
 type FunctionSettings struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -727,7 +791,7 @@ type FunctionSettings struct {
 
 func (x *FunctionSettings) Reset() {
 	*x = FunctionSettings{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[1]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -739,7 +803,7 @@ func (x *FunctionSettings) String() string {
 func (*FunctionSettings) ProtoMessage() {}
 
 func (x *FunctionSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[1]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -752,7 +816,7 @@ func (x *FunctionSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FunctionSettings.ProtoReflect.Descriptor instead.
 func (*FunctionSettings) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{1}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *FunctionSettings) GetTimeLimitSeconds() int64 {
@@ -800,7 +864,7 @@ type ToolDeclaration struct {
 
 func (x *ToolDeclaration) Reset() {
 	*x = ToolDeclaration{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[2]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -812,7 +876,7 @@ func (x *ToolDeclaration) String() string {
 func (*ToolDeclaration) ProtoMessage() {}
 
 func (x *ToolDeclaration) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[2]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -825,7 +889,7 @@ func (x *ToolDeclaration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ToolDeclaration.ProtoReflect.Descriptor instead.
 func (*ToolDeclaration) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{2}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ToolDeclaration) GetEnabled() bool {
@@ -864,14 +928,16 @@ type RequestDeclaration struct {
 	// The request may start the function if no execution with its key is open.
 	Starts bool `protobuf:"varint,2,opt,name=starts,proto3" json:"starts,omitempty"`
 	// As in RegisterFunctionRequest.
-	Tool          *ToolDeclaration `protobuf:"bytes,3,opt,name=tool,proto3" json:"tool,omitempty"`
+	Tool *ToolDeclaration `protobuf:"bytes,3,opt,name=tool,proto3" json:"tool,omitempty"`
+	// The fields of the payload and the reply.
+	Fields        *PayloadFields `protobuf:"bytes,4,opt,name=fields,proto3" json:"fields,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RequestDeclaration) Reset() {
 	*x = RequestDeclaration{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[3]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -883,7 +949,7 @@ func (x *RequestDeclaration) String() string {
 func (*RequestDeclaration) ProtoMessage() {}
 
 func (x *RequestDeclaration) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[3]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -896,7 +962,7 @@ func (x *RequestDeclaration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestDeclaration.ProtoReflect.Descriptor instead.
 func (*RequestDeclaration) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{3}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *RequestDeclaration) GetName() string {
@@ -920,6 +986,13 @@ func (x *RequestDeclaration) GetTool() *ToolDeclaration {
 	return nil
 }
 
+func (x *RequestDeclaration) GetFields() *PayloadFields {
+	if x != nil {
+		return x.Fields
+	}
+	return nil
+}
+
 type RegisterFunctionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The version was already registered.
@@ -937,7 +1010,7 @@ type RegisterFunctionResponse struct {
 
 func (x *RegisterFunctionResponse) Reset() {
 	*x = RegisterFunctionResponse{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[4]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -949,7 +1022,7 @@ func (x *RegisterFunctionResponse) String() string {
 func (*RegisterFunctionResponse) ProtoMessage() {}
 
 func (x *RegisterFunctionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[4]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -962,7 +1035,7 @@ func (x *RegisterFunctionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterFunctionResponse.ProtoReflect.Descriptor instead.
 func (*RegisterFunctionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{4}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *RegisterFunctionResponse) GetExisting() bool {
@@ -1010,7 +1083,7 @@ type TriggerList struct {
 
 func (x *TriggerList) Reset() {
 	*x = TriggerList{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[5]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1022,7 +1095,7 @@ func (x *TriggerList) String() string {
 func (*TriggerList) ProtoMessage() {}
 
 func (x *TriggerList) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[5]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1035,7 +1108,7 @@ func (x *TriggerList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TriggerList.ProtoReflect.Descriptor instead.
 func (*TriggerList) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{5}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *TriggerList) GetTriggers() []*Trigger {
@@ -1061,7 +1134,7 @@ type Trigger struct {
 
 func (x *Trigger) Reset() {
 	*x = Trigger{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1073,7 +1146,7 @@ func (x *Trigger) String() string {
 func (*Trigger) ProtoMessage() {}
 
 func (x *Trigger) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1086,7 +1159,7 @@ func (x *Trigger) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trigger.ProtoReflect.Descriptor instead.
 func (*Trigger) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{6}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Trigger) GetName() string {
@@ -1158,7 +1231,7 @@ type CronTrigger struct {
 
 func (x *CronTrigger) Reset() {
 	*x = CronTrigger{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1170,7 +1243,7 @@ func (x *CronTrigger) String() string {
 func (*CronTrigger) ProtoMessage() {}
 
 func (x *CronTrigger) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1183,7 +1256,7 @@ func (x *CronTrigger) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CronTrigger.ProtoReflect.Descriptor instead.
 func (*CronTrigger) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{7}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CronTrigger) GetExpression() string {
@@ -1243,7 +1316,7 @@ type EventTrigger struct {
 
 func (x *EventTrigger) Reset() {
 	*x = EventTrigger{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1255,7 +1328,7 @@ func (x *EventTrigger) String() string {
 func (*EventTrigger) ProtoMessage() {}
 
 func (x *EventTrigger) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1268,7 +1341,7 @@ func (x *EventTrigger) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventTrigger.ProtoReflect.Descriptor instead.
 func (*EventTrigger) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{8}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *EventTrigger) GetEvent() string {
@@ -1306,7 +1379,7 @@ type Declaration struct {
 
 func (x *Declaration) Reset() {
 	*x = Declaration{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1318,7 +1391,7 @@ func (x *Declaration) String() string {
 func (*Declaration) ProtoMessage() {}
 
 func (x *Declaration) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1331,7 +1404,7 @@ func (x *Declaration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Declaration.ProtoReflect.Descriptor instead.
 func (*Declaration) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{9}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Declaration) GetName() string {
@@ -1360,14 +1433,17 @@ type RegisterStepsRequest struct {
 	// At most 256. A step without options deletes the defaults that earlier code declared.
 	Steps []*StepDefaults `protobuf:"bytes,1,rep,name=steps,proto3" json:"steps,omitempty"`
 	// As in RegisterFunctionRequest.
-	Domain        string `protobuf:"bytes,60,opt,name=domain,proto3" json:"domain,omitempty"`
+	Domain string `protobuf:"bytes,60,opt,name=domain,proto3" json:"domain,omitempty"`
+	// The lowest name among the worker's functions, if it has any. It distinguishes the fields of two programs
+	// that have a step with the same name.
+	Program       string `protobuf:"bytes,61,opt,name=program,proto3" json:"program,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RegisterStepsRequest) Reset() {
 	*x = RegisterStepsRequest{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1379,7 +1455,7 @@ func (x *RegisterStepsRequest) String() string {
 func (*RegisterStepsRequest) ProtoMessage() {}
 
 func (x *RegisterStepsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1392,7 +1468,7 @@ func (x *RegisterStepsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterStepsRequest.ProtoReflect.Descriptor instead.
 func (*RegisterStepsRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{10}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RegisterStepsRequest) GetSteps() []*StepDefaults {
@@ -1405,6 +1481,13 @@ func (x *RegisterStepsRequest) GetSteps() []*StepDefaults {
 func (x *RegisterStepsRequest) GetDomain() string {
 	if x != nil {
 		return x.Domain
+	}
+	return ""
+}
+
+func (x *RegisterStepsRequest) GetProgram() string {
+	if x != nil {
+		return x.Program
 	}
 	return ""
 }
@@ -1425,14 +1508,16 @@ type StepDefaults struct {
 	// An attempt times out after this time without a call of TaskService.Checkpoint.
 	ProgressTimeoutSeconds *int32 `protobuf:"varint,8,opt,name=progress_timeout_seconds,json=progressTimeoutSeconds,proto3,oneof" json:"progress_timeout_seconds,omitempty"`
 	// Park a function's call that has no attempt left, instead of failing it.
-	Park          *bool `protobuf:"varint,9,opt,name=park,proto3,oneof" json:"park,omitempty"`
+	Park *bool `protobuf:"varint,9,opt,name=park,proto3,oneof" json:"park,omitempty"`
+	// The fields of the step's input and result. They are not an option.
+	Fields        *PayloadFields `protobuf:"bytes,10,opt,name=fields,proto3" json:"fields,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StepDefaults) Reset() {
 	*x = StepDefaults{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1444,7 +1529,7 @@ func (x *StepDefaults) String() string {
 func (*StepDefaults) ProtoMessage() {}
 
 func (x *StepDefaults) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1457,7 +1542,7 @@ func (x *StepDefaults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepDefaults.ProtoReflect.Descriptor instead.
 func (*StepDefaults) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{11}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *StepDefaults) GetName() string {
@@ -1523,6 +1608,13 @@ func (x *StepDefaults) GetPark() bool {
 	return false
 }
 
+func (x *StepDefaults) GetFields() *PayloadFields {
+	if x != nil {
+		return x.Fields
+	}
+	return nil
+}
+
 type RegisterStepsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One for each step of the request, in order.
@@ -1534,7 +1626,7 @@ type RegisterStepsResponse struct {
 
 func (x *RegisterStepsResponse) Reset() {
 	*x = RegisterStepsResponse{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[12]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1546,7 +1638,7 @@ func (x *RegisterStepsResponse) String() string {
 func (*RegisterStepsResponse) ProtoMessage() {}
 
 func (x *RegisterStepsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[12]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1559,7 +1651,7 @@ func (x *RegisterStepsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterStepsResponse.ProtoReflect.Descriptor instead.
 func (*RegisterStepsResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{12}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RegisterStepsResponse) GetDeclarations() []*Declaration {
@@ -1587,7 +1679,7 @@ type ListTriggersRequest struct {
 
 func (x *ListTriggersRequest) Reset() {
 	*x = ListTriggersRequest{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[13]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1599,7 +1691,7 @@ func (x *ListTriggersRequest) String() string {
 func (*ListTriggersRequest) ProtoMessage() {}
 
 func (x *ListTriggersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[13]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1612,7 +1704,7 @@ func (x *ListTriggersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTriggersRequest.ProtoReflect.Descriptor instead.
 func (*ListTriggersRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{13}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListTriggersRequest) GetName() string {
@@ -1639,7 +1731,7 @@ type ListTriggersResponse struct {
 
 func (x *ListTriggersResponse) Reset() {
 	*x = ListTriggersResponse{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[14]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1651,7 +1743,7 @@ func (x *ListTriggersResponse) String() string {
 func (*ListTriggersResponse) ProtoMessage() {}
 
 func (x *ListTriggersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[14]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1664,7 +1756,7 @@ func (x *ListTriggersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTriggersResponse.ProtoReflect.Descriptor instead.
 func (*ListTriggersResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{14}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListTriggersResponse) GetTriggers() []*DeclaredTrigger {
@@ -1698,7 +1790,7 @@ type DeclaredTrigger struct {
 
 func (x *DeclaredTrigger) Reset() {
 	*x = DeclaredTrigger{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[15]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1710,7 +1802,7 @@ func (x *DeclaredTrigger) String() string {
 func (*DeclaredTrigger) ProtoMessage() {}
 
 func (x *DeclaredTrigger) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[15]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1723,7 +1815,7 @@ func (x *DeclaredTrigger) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeclaredTrigger.ProtoReflect.Descriptor instead.
 func (*DeclaredTrigger) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{15}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DeclaredTrigger) GetName() string {
@@ -1761,6 +1853,103 @@ func (x *DeclaredTrigger) GetRemoved() bool {
 	return false
 }
 
+type ListRemovedFunctionsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The names of all functions and steps of the program; at most 1,024 together.
+	Functions     []string `protobuf:"bytes,1,rep,name=functions,proto3" json:"functions,omitempty"`
+	Steps         []string `protobuf:"bytes,2,rep,name=steps,proto3" json:"steps,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListRemovedFunctionsRequest) Reset() {
+	*x = ListRemovedFunctionsRequest{}
+	mi := &file_pawl_api_v1_function_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListRemovedFunctionsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListRemovedFunctionsRequest) ProtoMessage() {}
+
+func (x *ListRemovedFunctionsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_function_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListRemovedFunctionsRequest.ProtoReflect.Descriptor instead.
+func (*ListRemovedFunctionsRequest) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *ListRemovedFunctionsRequest) GetFunctions() []string {
+	if x != nil {
+		return x.Functions
+	}
+	return nil
+}
+
+func (x *ListRemovedFunctionsRequest) GetSteps() []string {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
+}
+
+type ListRemovedFunctionsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Functions     []string               `protobuf:"bytes,1,rep,name=functions,proto3" json:"functions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListRemovedFunctionsResponse) Reset() {
+	*x = ListRemovedFunctionsResponse{}
+	mi := &file_pawl_api_v1_function_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListRemovedFunctionsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListRemovedFunctionsResponse) ProtoMessage() {}
+
+func (x *ListRemovedFunctionsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_function_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListRemovedFunctionsResponse.ProtoReflect.Descriptor instead.
+func (*ListRemovedFunctionsResponse) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *ListRemovedFunctionsResponse) GetFunctions() []string {
+	if x != nil {
+		return x.Functions
+	}
+	return nil
+}
+
 type ListFeaturesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1769,7 +1958,7 @@ type ListFeaturesRequest struct {
 
 func (x *ListFeaturesRequest) Reset() {
 	*x = ListFeaturesRequest{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[16]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1781,7 +1970,7 @@ func (x *ListFeaturesRequest) String() string {
 func (*ListFeaturesRequest) ProtoMessage() {}
 
 func (x *ListFeaturesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[16]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1794,7 +1983,7 @@ func (x *ListFeaturesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFeaturesRequest.ProtoReflect.Descriptor instead.
 func (*ListFeaturesRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{16}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{19}
 }
 
 type ListFeaturesResponse struct {
@@ -1809,7 +1998,7 @@ type ListFeaturesResponse struct {
 
 func (x *ListFeaturesResponse) Reset() {
 	*x = ListFeaturesResponse{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[17]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1821,7 +2010,7 @@ func (x *ListFeaturesResponse) String() string {
 func (*ListFeaturesResponse) ProtoMessage() {}
 
 func (x *ListFeaturesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[17]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1834,7 +2023,7 @@ func (x *ListFeaturesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFeaturesResponse.ProtoReflect.Descriptor instead.
 func (*ListFeaturesResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{17}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListFeaturesResponse) GetFeatures() []string {
@@ -1848,15 +2037,17 @@ type ListCallsRequest struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
 	// Return the calls whose id is at least this.
-	From          uint32 `protobuf:"varint,2,opt,name=from,proto3" json:"from,omitempty"`
-	Read          *Read  `protobuf:"bytes,3,opt,name=read,proto3" json:"read,omitempty"`
+	From uint32 `protobuf:"varint,2,opt,name=from,proto3" json:"from,omitempty"`
+	Read *Read  `protobuf:"bytes,3,opt,name=read,proto3" json:"read,omitempty"`
+	// As in ReadReport.
+	Inputs        bool `protobuf:"varint,4,opt,name=inputs,proto3" json:"inputs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListCallsRequest) Reset() {
 	*x = ListCallsRequest{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[18]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1868,7 +2059,7 @@ func (x *ListCallsRequest) String() string {
 func (*ListCallsRequest) ProtoMessage() {}
 
 func (x *ListCallsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[18]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1881,7 +2072,7 @@ func (x *ListCallsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCallsRequest.ProtoReflect.Descriptor instead.
 func (*ListCallsRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{18}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ListCallsRequest) GetExecutionId() string {
@@ -1905,6 +2096,13 @@ func (x *ListCallsRequest) GetRead() *Read {
 	return nil
 }
 
+func (x *ListCallsRequest) GetInputs() bool {
+	if x != nil {
+		return x.Inputs
+	}
+	return false
+}
+
 type ListCallsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Journal       *Journal               `protobuf:"bytes,1,opt,name=journal,proto3" json:"journal,omitempty"`
@@ -1915,7 +2113,7 @@ type ListCallsResponse struct {
 
 func (x *ListCallsResponse) Reset() {
 	*x = ListCallsResponse{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[19]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1927,7 +2125,7 @@ func (x *ListCallsResponse) String() string {
 func (*ListCallsResponse) ProtoMessage() {}
 
 func (x *ListCallsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[19]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1940,7 +2138,7 @@ func (x *ListCallsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCallsResponse.ProtoReflect.Descriptor instead.
 func (*ListCallsResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{19}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListCallsResponse) GetJournal() *Journal {
@@ -2031,14 +2229,16 @@ type NewCall struct {
 	RaiseErrors bool `protobuf:"varint,75,opt,name=raise_errors,json=raiseErrors,proto3" json:"raise_errors,omitempty"`
 	// Under the rules V0_6: the source line that makes the call, as FILE:LINE. It is only shown to operators.
 	// The server truncates a long value.
-	Location      string `protobuf:"bytes,76,opt,name=location,proto3" json:"location,omitempty"`
+	Location string `protobuf:"bytes,76,opt,name=location,proto3" json:"location,omitempty"`
+	// SIGNAL, CALLBACK, under the rules V0_6: the declaration of the payload's type, as in PayloadFields.
+	Fields        string `protobuf:"bytes,77,opt,name=fields,proto3" json:"fields,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NewCall) Reset() {
 	*x = NewCall{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[20]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2050,7 +2250,7 @@ func (x *NewCall) String() string {
 func (*NewCall) ProtoMessage() {}
 
 func (x *NewCall) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[20]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2063,7 +2263,7 @@ func (x *NewCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewCall.ProtoReflect.Descriptor instead.
 func (*NewCall) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{20}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *NewCall) GetRef() string {
@@ -2297,7 +2497,14 @@ func (x *NewCall) GetLocation() string {
 	return ""
 }
 
-// RecordedCall is the current state of a call, without its arguments.
+func (x *NewCall) GetFields() string {
+	if x != nil {
+		return x.Fields
+	}
+	return ""
+}
+
+// RecordedCall is the current state of a call.
 type RecordedCall struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Increases in the order in which the calls were made.
@@ -2358,14 +2565,27 @@ type RecordedCall struct {
 	// Under the rules V0_6, for a call with an entry: the time at which it ended, in Unix milliseconds.
 	EndedMillis int64 `protobuf:"varint,75,opt,name=ended_millis,json=endedMillis,proto3" json:"ended_millis,omitempty"`
 	// AdvanceReport.clock_millis of the report whose field done has completed this call, or 0.
-	ClockMillis   int64 `protobuf:"varint,76,opt,name=clock_millis,json=clockMillis,proto3" json:"clock_millis,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	ClockMillis int64 `protobuf:"varint,76,opt,name=clock_millis,json=clockMillis,proto3" json:"clock_millis,omitempty"`
+	// The remaining fields are set only under the rules V0_6; see docs/internals/renamed-fields.md.
+	// JSON object: the history of the fields of output. It is empty if no field can have been renamed.
+	ResultHistory string `protobuf:"bytes,77,opt,name=result_history,json=resultHistory,proto3" json:"result_history,omitempty"`
+	// SIGNAL: the wait has timed out, and keeps a signal that the code could not read. If the timeout would fail
+	// the function, the worker sends the note REJECTED_SIGNAL instead.
+	KeepsSignal bool `protobuf:"varint,78,opt,name=keeps_signal,json=keepsSignal,proto3" json:"keeps_signal,omitempty"`
+	// The next fields are set only if the read has asked for inputs.
+	// JSON object: the arguments of an effect or a registration. It is empty if they exceed 10 MiB together with output.
+	Input string `protobuf:"bytes,79,opt,name=input,proto3" json:"input,omitempty"`
+	// CHILD, START: as NewCall.key.
+	ChildKey string `protobuf:"bytes,80,opt,name=child_key,json=childKey,proto3" json:"child_key,omitempty"`
+	// JSON object: the history of the input fields of each step that may still receive input, by its name.
+	ArgumentHistories string `protobuf:"bytes,81,opt,name=argument_histories,json=argumentHistories,proto3" json:"argument_histories,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *RecordedCall) Reset() {
 	*x = RecordedCall{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[21]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2377,7 +2597,7 @@ func (x *RecordedCall) String() string {
 func (*RecordedCall) ProtoMessage() {}
 
 func (x *RecordedCall) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[21]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2390,7 +2610,7 @@ func (x *RecordedCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordedCall.ProtoReflect.Descriptor instead.
 func (*RecordedCall) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{21}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RecordedCall) GetId() uint32 {
@@ -2617,6 +2837,41 @@ func (x *RecordedCall) GetClockMillis() int64 {
 	return 0
 }
 
+func (x *RecordedCall) GetResultHistory() string {
+	if x != nil {
+		return x.ResultHistory
+	}
+	return ""
+}
+
+func (x *RecordedCall) GetKeepsSignal() bool {
+	if x != nil {
+		return x.KeepsSignal
+	}
+	return false
+}
+
+func (x *RecordedCall) GetInput() string {
+	if x != nil {
+		return x.Input
+	}
+	return ""
+}
+
+func (x *RecordedCall) GetChildKey() string {
+	if x != nil {
+		return x.ChildKey
+	}
+	return ""
+}
+
+func (x *RecordedCall) GetArgumentHistories() string {
+	if x != nil {
+		return x.ArgumentHistories
+	}
+	return ""
+}
+
 // Journal holds recorded calls of one execution.
 type Journal struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2644,7 +2899,7 @@ type Journal struct {
 
 func (x *Journal) Reset() {
 	*x = Journal{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[22]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2656,7 +2911,7 @@ func (x *Journal) String() string {
 func (*Journal) ProtoMessage() {}
 
 func (x *Journal) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[22]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2669,7 +2924,7 @@ func (x *Journal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Journal.ProtoReflect.Descriptor instead.
 func (*Journal) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{22}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Journal) GetTaskId() string {
@@ -2752,7 +3007,7 @@ type InlineCaller struct {
 
 func (x *InlineCaller) Reset() {
 	*x = InlineCaller{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[23]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2764,7 +3019,7 @@ func (x *InlineCaller) String() string {
 func (*InlineCaller) ProtoMessage() {}
 
 func (x *InlineCaller) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[23]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2777,7 +3032,7 @@ func (x *InlineCaller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InlineCaller.ProtoReflect.Descriptor instead.
 func (*InlineCaller) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{23}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *InlineCaller) GetName() string {
@@ -2864,7 +3119,7 @@ type AdvanceReport struct {
 
 func (x *AdvanceReport) Reset() {
 	*x = AdvanceReport{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[24]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2876,7 +3131,7 @@ func (x *AdvanceReport) String() string {
 func (*AdvanceReport) ProtoMessage() {}
 
 func (x *AdvanceReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[24]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2889,7 +3144,7 @@ func (x *AdvanceReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceReport.ProtoReflect.Descriptor instead.
 func (*AdvanceReport) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{24}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *AdvanceReport) GetKnown() uint32 {
@@ -3073,7 +3328,7 @@ type CallNote struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Ref   string                 `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
 	Kind  CallNote_Kind          `protobuf:"varint,2,opt,name=kind,proto3,enum=pawl.api.v1.CallNote_Kind" json:"kind,omitempty"`
-	// REJECTED_SIGNAL: the field and the problem.
+	// REJECTED_SIGNAL, and ACCEPTED for a signal: the field and the problem.
 	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	// REORDERED: the call's own entry, or the lower entry of a newer message.
 	DeliverAt     uint32 `protobuf:"varint,10,opt,name=deliver_at,json=deliverAt,proto3" json:"deliver_at,omitempty"`
@@ -3083,7 +3338,7 @@ type CallNote struct {
 
 func (x *CallNote) Reset() {
 	*x = CallNote{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[25]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3095,7 +3350,7 @@ func (x *CallNote) String() string {
 func (*CallNote) ProtoMessage() {}
 
 func (x *CallNote) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[25]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3108,7 +3363,7 @@ func (x *CallNote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallNote.ProtoReflect.Descriptor instead.
 func (*CallNote) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{25}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CallNote) GetRef() string {
@@ -3151,7 +3406,7 @@ type StepResult struct {
 
 func (x *StepResult) Reset() {
 	*x = StepResult{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[26]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3163,7 +3418,7 @@ func (x *StepResult) String() string {
 func (*StepResult) ProtoMessage() {}
 
 func (x *StepResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[26]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3176,7 +3431,7 @@ func (x *StepResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepResult.ProtoReflect.Descriptor instead.
 func (*StepResult) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{26}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *StepResult) GetTaskId() string {
@@ -3208,7 +3463,7 @@ type SuspendFunction struct {
 
 func (x *SuspendFunction) Reset() {
 	*x = SuspendFunction{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[27]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3220,7 +3475,7 @@ func (x *SuspendFunction) String() string {
 func (*SuspendFunction) ProtoMessage() {}
 
 func (x *SuspendFunction) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[27]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3233,7 +3488,7 @@ func (x *SuspendFunction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuspendFunction.ProtoReflect.Descriptor instead.
 func (*SuspendFunction) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{27}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{30}
 }
 
 type ReturnFunction struct {
@@ -3250,7 +3505,7 @@ type ReturnFunction struct {
 
 func (x *ReturnFunction) Reset() {
 	*x = ReturnFunction{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[28]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3262,7 +3517,7 @@ func (x *ReturnFunction) String() string {
 func (*ReturnFunction) ProtoMessage() {}
 
 func (x *ReturnFunction) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[28]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3275,7 +3530,7 @@ func (x *ReturnFunction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnFunction.ProtoReflect.Descriptor instead.
 func (*ReturnFunction) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{28}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ReturnFunction) GetOutput() string {
@@ -3318,7 +3573,7 @@ type FailFunction struct {
 
 func (x *FailFunction) Reset() {
 	*x = FailFunction{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[29]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3330,7 +3585,7 @@ func (x *FailFunction) String() string {
 func (*FailFunction) ProtoMessage() {}
 
 func (x *FailFunction) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[29]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3343,7 +3598,7 @@ func (x *FailFunction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailFunction.ProtoReflect.Descriptor instead.
 func (*FailFunction) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{29}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *FailFunction) GetReason() string {
@@ -3389,7 +3644,7 @@ type CancelFunction struct {
 
 func (x *CancelFunction) Reset() {
 	*x = CancelFunction{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[30]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3401,7 +3656,7 @@ func (x *CancelFunction) String() string {
 func (*CancelFunction) ProtoMessage() {}
 
 func (x *CancelFunction) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[30]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3414,7 +3669,7 @@ func (x *CancelFunction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelFunction.ProtoReflect.Descriptor instead.
 func (*CancelFunction) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{30}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{33}
 }
 
 type ContinueFunction struct {
@@ -3428,7 +3683,7 @@ type ContinueFunction struct {
 
 func (x *ContinueFunction) Reset() {
 	*x = ContinueFunction{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[31]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3440,7 +3695,7 @@ func (x *ContinueFunction) String() string {
 func (*ContinueFunction) ProtoMessage() {}
 
 func (x *ContinueFunction) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[31]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3453,7 +3708,7 @@ func (x *ContinueFunction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContinueFunction.ProtoReflect.Descriptor instead.
 func (*ContinueFunction) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{31}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ContinueFunction) GetInput() string {
@@ -3486,7 +3741,7 @@ type AdvanceResult struct {
 
 func (x *AdvanceResult) Reset() {
 	*x = AdvanceResult{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[32]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3498,7 +3753,7 @@ func (x *AdvanceResult) String() string {
 func (*AdvanceResult) ProtoMessage() {}
 
 func (x *AdvanceResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[32]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3511,7 +3766,7 @@ func (x *AdvanceResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceResult.ProtoReflect.Descriptor instead.
 func (*AdvanceResult) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{32}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *AdvanceResult) GetEntries() uint32 {
@@ -3554,7 +3809,7 @@ type CallReceipt struct {
 
 func (x *CallReceipt) Reset() {
 	*x = CallReceipt{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[33]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3566,7 +3821,7 @@ func (x *CallReceipt) String() string {
 func (*CallReceipt) ProtoMessage() {}
 
 func (x *CallReceipt) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[33]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3579,7 +3834,7 @@ func (x *CallReceipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallReceipt.ProtoReflect.Descriptor instead.
 func (*CallReceipt) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{33}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CallReceipt) GetId() uint32 {
@@ -3638,14 +3893,17 @@ type ReadReport struct {
 	FunctionLease uint64 `protobuf:"varint,4,opt,name=function_lease,json=functionLease,proto3" json:"function_lease,omitempty"`
 	// The worker follows RecordedCall.deliver_at. Otherwise the read of an execution with a reordered
 	// result fails (conflict).
-	OrderedInbox  bool `protobuf:"varint,10,opt,name=ordered_inbox,json=orderedInbox,proto3" json:"ordered_inbox,omitempty"`
+	OrderedInbox bool `protobuf:"varint,10,opt,name=ordered_inbox,json=orderedInbox,proto3" json:"ordered_inbox,omitempty"`
+	// For a forward-only execution: also return the arguments of the calls, and the field histories that only
+	// unregistered code needs.
+	Inputs        bool `protobuf:"varint,11,opt,name=inputs,proto3" json:"inputs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReadReport) Reset() {
 	*x = ReadReport{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[34]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3657,7 +3915,7 @@ func (x *ReadReport) String() string {
 func (*ReadReport) ProtoMessage() {}
 
 func (x *ReadReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[34]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3670,7 +3928,7 @@ func (x *ReadReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadReport.ProtoReflect.Descriptor instead.
 func (*ReadReport) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{34}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ReadReport) GetFrom() uint32 {
@@ -3708,11 +3966,18 @@ func (x *ReadReport) GetOrderedInbox() bool {
 	return false
 }
 
+func (x *ReadReport) GetInputs() bool {
+	if x != nil {
+		return x.Inputs
+	}
+	return false
+}
+
 var File_pawl_api_v1_function_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\n" +
-	"\x1apawl/api/v1/function.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pawl/api/v1/call.proto\x1a\x18pawl/api/v1/common.proto\"\x99\x04\n" +
+	"\x1apawl/api/v1/function.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pawl/api/v1/call.proto\x1a\x18pawl/api/v1/common.proto\"\xcd\x04\n" +
 	"\x17RegisterFunctionRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x05R\aversion\x12\x1a\n" +
@@ -3727,7 +3992,11 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\bsettings\x18L \x01(\v2\x1d.pawl.api.v1.FunctionSettingsR\bsettings\x12!\n" +
 	"\finput_fields\x18Z \x01(\tR\vinputFields\x12!\n" +
 	"\fstate_fields\x18[ \x01(\tR\vstateFields\x12#\n" +
-	"\rstate_version\x18\\ \x01(\rR\fstateVersion\"\xaa\x01\n" +
+	"\rstate_version\x18\\ \x01(\rR\fstateVersion\x122\n" +
+	"\x06fields\x18] \x01(\v2\x1a.pawl.api.v1.PayloadFieldsR\x06fields\"=\n" +
+	"\rPayloadFields\x12\x14\n" +
+	"\x05input\x18\x01 \x01(\tR\x05input\x12\x16\n" +
+	"\x06result\x18\x02 \x01(\tR\x06result\"\xaa\x01\n" +
 	"\x10FunctionSettings\x12,\n" +
 	"\x12time_limit_seconds\x18\x01 \x01(\x03R\x10timeLimitSeconds\x12#\n" +
 	"\rmasked_fields\x18\x02 \x03(\tR\fmaskedFields\x12 \n" +
@@ -3737,11 +4006,12 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\aenabled\x18\x01 \x01(\bR\aenabled\x12 \n" +
 	"\vdescription\x18\x02 \x01(\tR\vdescription\x12!\n" +
 	"\finput_schema\x18\x03 \x01(\tR\vinputSchema\x12#\n" +
-	"\routput_schema\x18\x04 \x01(\tR\foutputSchema\"r\n" +
+	"\routput_schema\x18\x04 \x01(\tR\foutputSchema\"\xa6\x01\n" +
 	"\x12RequestDeclaration\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06starts\x18\x02 \x01(\bR\x06starts\x120\n" +
-	"\x04tool\x18\x03 \x01(\v2\x1c.pawl.api.v1.ToolDeclarationR\x04tool\"\xda\x01\n" +
+	"\x04tool\x18\x03 \x01(\v2\x1c.pawl.api.v1.ToolDeclarationR\x04tool\x122\n" +
+	"\x06fields\x18\x04 \x01(\v2\x1a.pawl.api.v1.PayloadFieldsR\x06fields\"\xda\x01\n" +
 	"\x18RegisterFunctionResponse\x12\x1a\n" +
 	"\bexisting\x18\x01 \x01(\bR\bexisting\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\tR\bposition\x12\x1a\n" +
@@ -3784,10 +4054,11 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\bOUTDATED\x10\x05\x12\n" +
 	"\n" +
 	"\x06DENIED\x10\x06\x12\v\n" +
-	"\aSKIPPED\x10\a\"_\n" +
+	"\aSKIPPED\x10\a\"y\n" +
 	"\x14RegisterStepsRequest\x12/\n" +
 	"\x05steps\x18\x01 \x03(\v2\x19.pawl.api.v1.StepDefaultsR\x05steps\x12\x16\n" +
-	"\x06domain\x18< \x01(\tR\x06domain\"\x8e\x05\n" +
+	"\x06domain\x18< \x01(\tR\x06domain\x12\x18\n" +
+	"\aprogram\x18= \x01(\tR\aprogram\"\xc2\x05\n" +
 	"\fStepDefaults\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
 	"\aretries\x18\x02 \x01(\x05H\x00R\aretries\x88\x01\x01\x123\n" +
@@ -3797,7 +4068,9 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x0ftimeout_seconds\x18\x06 \x01(\x05H\x03R\x0etimeoutSeconds\x88\x01\x01\x127\n" +
 	"\x15total_timeout_seconds\x18\a \x01(\x05H\x04R\x13totalTimeoutSeconds\x88\x01\x01\x12=\n" +
 	"\x18progress_timeout_seconds\x18\b \x01(\x05H\x05R\x16progressTimeoutSeconds\x88\x01\x01\x12\x17\n" +
-	"\x04park\x18\t \x01(\bH\x06R\x04park\x88\x01\x01\"J\n" +
+	"\x04park\x18\t \x01(\bH\x06R\x04park\x88\x01\x01\x122\n" +
+	"\x06fields\x18\n" +
+	" \x01(\v2\x1a.pawl.api.v1.PayloadFieldsR\x06fields\"J\n" +
 	"\aBackoff\x12\x17\n" +
 	"\x13BACKOFF_UNSPECIFIED\x10\x00\x12\t\n" +
 	"\x05FIXED\x10\x01\x12\n" +
@@ -3826,17 +4099,23 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x124\n" +
 	"\x05state\x18\x03 \x01(\x0e2\x1e.pawl.api.v1.Declaration.StateR\x05state\x12\x16\n" +
 	"\x06source\x18\x04 \x01(\tR\x06source\x12\x18\n" +
-	"\aremoved\x18\x05 \x01(\bR\aremoved\"\x15\n" +
+	"\aremoved\x18\x05 \x01(\bR\aremoved\"Q\n" +
+	"\x1bListRemovedFunctionsRequest\x12\x1c\n" +
+	"\tfunctions\x18\x01 \x03(\tR\tfunctions\x12\x14\n" +
+	"\x05steps\x18\x02 \x03(\tR\x05steps\"<\n" +
+	"\x1cListRemovedFunctionsResponse\x12\x1c\n" +
+	"\tfunctions\x18\x01 \x03(\tR\tfunctions\"\x15\n" +
 	"\x13ListFeaturesRequest\"2\n" +
 	"\x14ListFeaturesResponse\x12\x1a\n" +
-	"\bfeatures\x18\x01 \x03(\tR\bfeatures\"p\n" +
+	"\bfeatures\x18\x01 \x03(\tR\bfeatures\"\x88\x01\n" +
 	"\x10ListCallsRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\rR\x04from\x12%\n" +
-	"\x04read\x18\x03 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"_\n" +
+	"\x04read\x18\x03 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\x12\x16\n" +
+	"\x06inputs\x18\x04 \x01(\bR\x06inputs\"_\n" +
 	"\x11ListCallsResponse\x12.\n" +
 	"\ajournal\x18\x01 \x01(\v2\x14.pawl.api.v1.JournalR\ajournal\x12\x1a\n" +
-	"\bposition\x18\x02 \x01(\tR\bposition\"\xa2\b\n" +
+	"\bposition\x18\x02 \x01(\tR\bposition\"\xba\b\n" +
 	"\aNewCall\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12)\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x15.pawl.api.v1.CallKindR\x04kind\x12\x12\n" +
@@ -3873,11 +4152,12 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\vmoved_value\x18\x1f \x01(\bR\n" +
 	"movedValue\x12!\n" +
 	"\fraise_errors\x18K \x01(\bR\vraiseErrors\x12\x1a\n" +
-	"\blocation\x18L \x01(\tR\blocation\"6\n" +
+	"\blocation\x18L \x01(\tR\blocation\x12\x16\n" +
+	"\x06fields\x18M \x01(\tR\x06fields\"6\n" +
 	"\vKeyConflict\x12\b\n" +
 	"\x04JOIN\x10\x00\x12\b\n" +
 	"\x04FAIL\x10\x01\x12\x13\n" +
-	"\x0fFAIL_IF_RUNNING\x10\x02\"\xaa\b\n" +
+	"\x0fFAIL_IF_RUNNING\x10\x02\"\xd6\t\n" +
 	"\fRecordedCall\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x10\n" +
 	"\x03ref\x18\x02 \x01(\tR\x03ref\x12)\n" +
@@ -3912,7 +4192,12 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"deliver_at\x18) \x01(\rR\tdeliverAt\x12\x1c\n" +
 	"\tovertaken\x18J \x01(\bR\tovertaken\x12!\n" +
 	"\fended_millis\x18K \x01(\x03R\vendedMillis\x12!\n" +
-	"\fclock_millis\x18L \x01(\x03R\vclockMillis\"X\n" +
+	"\fclock_millis\x18L \x01(\x03R\vclockMillis\x12%\n" +
+	"\x0eresult_history\x18M \x01(\tR\rresultHistory\x12!\n" +
+	"\fkeeps_signal\x18N \x01(\bR\vkeepsSignal\x12\x14\n" +
+	"\x05input\x18O \x01(\tR\x05input\x12\x1b\n" +
+	"\tchild_key\x18P \x01(\tR\bchildKey\x12-\n" +
+	"\x12argument_histories\x18Q \x01(\tR\x11argumentHistories\"X\n" +
 	"\aOutcome\x12\b\n" +
 	"\x04OPEN\x10\x00\x12\r\n" +
 	"\tCOMPLETED\x10\x01\x12\n" +
@@ -4013,7 +4298,7 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x05lease\x18\x03 \x01(\x04R\x05lease\x12'\n" +
 	"\x0fresponse_millis\x18\x04 \x01(\x03R\x0eresponseMillis\x12'\n" +
 	"\x0fidempotency_key\x18\x05 \x01(\tR\x0eidempotencyKey\x12 \n" +
-	"\vtraceparent\x18\x06 \x01(\tR\vtraceparent\"\xa9\x01\n" +
+	"\vtraceparent\x18\x06 \x01(\tR\vtraceparent\"\xc1\x01\n" +
 	"\n" +
 	"ReadReport\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\rR\x04from\x12\x1f\n" +
@@ -4022,7 +4307,8 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\bprotocol\x18\x03 \x01(\rR\bprotocol\x12%\n" +
 	"\x0efunction_lease\x18\x04 \x01(\x04R\rfunctionLease\x12#\n" +
 	"\rordered_inbox\x18\n" +
-	" \x01(\bR\forderedInbox*\xdc\x02\n" +
+	" \x01(\bR\forderedInbox\x12\x16\n" +
+	"\x06inputs\x18\v \x01(\bR\x06inputs*\xdc\x02\n" +
 	"\bCallKind\x12\x19\n" +
 	"\x15CALL_KIND_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eCALL_KIND_STEP\x10\x01\x12\x12\n" +
@@ -4044,11 +4330,12 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x1aFUNCTION_RULES_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13FUNCTION_RULES_V0_3\x10\x01\x12\x17\n" +
 	"\x13FUNCTION_RULES_V0_4\x10\x02\x12\x17\n" +
-	"\x13FUNCTION_RULES_V0_6\x10\x032\xc5\x03\n" +
+	"\x13FUNCTION_RULES_V0_6\x10\x032\xaa\x04\n" +
 	"\x0fFunctionService\x12\\\n" +
 	"\bRegister\x12$.pawl.api.v1.RegisterFunctionRequest\x1a%.pawl.api.v1.RegisterFunctionResponse\"\x03\x90\x02\x02\x12[\n" +
 	"\rRegisterSteps\x12!.pawl.api.v1.RegisterStepsRequest\x1a\".pawl.api.v1.RegisterStepsResponse\"\x03\x90\x02\x02\x12T\n" +
-	"\bTriggers\x12 .pawl.api.v1.ListTriggersRequest\x1a!.pawl.api.v1.ListTriggersResponse\"\x03\x90\x02\x01\x12T\n" +
+	"\bTriggers\x12 .pawl.api.v1.ListTriggersRequest\x1a!.pawl.api.v1.ListTriggersResponse\"\x03\x90\x02\x01\x12c\n" +
+	"\aRemoved\x12(.pawl.api.v1.ListRemovedFunctionsRequest\x1a).pawl.api.v1.ListRemovedFunctionsResponse\"\x03\x90\x02\x01\x12T\n" +
 	"\bFeatures\x12 .pawl.api.v1.ListFeaturesRequest\x1a!.pawl.api.v1.ListFeaturesResponse\"\x03\x90\x02\x01\x12K\n" +
 	"\x05Calls\x12\x1d.pawl.api.v1.ListCallsRequest\x1a\x1e.pawl.api.v1.ListCallsResponse\"\x03\x90\x02\x01B4Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3"
 
@@ -4065,112 +4352,120 @@ func file_pawl_api_v1_function_proto_rawDescGZIP() []byte {
 }
 
 var file_pawl_api_v1_function_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_pawl_api_v1_function_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
+var file_pawl_api_v1_function_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_pawl_api_v1_function_proto_goTypes = []any{
-	(CallKind)(0),                       // 0: pawl.api.v1.CallKind
-	(FunctionRules)(0),                  // 1: pawl.api.v1.FunctionRules
-	(Declaration_State)(0),              // 2: pawl.api.v1.Declaration.State
-	(StepDefaults_Backoff)(0),           // 3: pawl.api.v1.StepDefaults.Backoff
-	(NewCall_KeyConflict)(0),            // 4: pawl.api.v1.NewCall.KeyConflict
-	(RecordedCall_Outcome)(0),           // 5: pawl.api.v1.RecordedCall.Outcome
-	(CallNote_Kind)(0),                  // 6: pawl.api.v1.CallNote.Kind
-	(ContinueFunction_Compensations)(0), // 7: pawl.api.v1.ContinueFunction.Compensations
-	(*RegisterFunctionRequest)(nil),     // 8: pawl.api.v1.RegisterFunctionRequest
-	(*FunctionSettings)(nil),            // 9: pawl.api.v1.FunctionSettings
-	(*ToolDeclaration)(nil),             // 10: pawl.api.v1.ToolDeclaration
-	(*RequestDeclaration)(nil),          // 11: pawl.api.v1.RequestDeclaration
-	(*RegisterFunctionResponse)(nil),    // 12: pawl.api.v1.RegisterFunctionResponse
-	(*TriggerList)(nil),                 // 13: pawl.api.v1.TriggerList
-	(*Trigger)(nil),                     // 14: pawl.api.v1.Trigger
-	(*CronTrigger)(nil),                 // 15: pawl.api.v1.CronTrigger
-	(*EventTrigger)(nil),                // 16: pawl.api.v1.EventTrigger
-	(*Declaration)(nil),                 // 17: pawl.api.v1.Declaration
-	(*RegisterStepsRequest)(nil),        // 18: pawl.api.v1.RegisterStepsRequest
-	(*StepDefaults)(nil),                // 19: pawl.api.v1.StepDefaults
-	(*RegisterStepsResponse)(nil),       // 20: pawl.api.v1.RegisterStepsResponse
-	(*ListTriggersRequest)(nil),         // 21: pawl.api.v1.ListTriggersRequest
-	(*ListTriggersResponse)(nil),        // 22: pawl.api.v1.ListTriggersResponse
-	(*DeclaredTrigger)(nil),             // 23: pawl.api.v1.DeclaredTrigger
-	(*ListFeaturesRequest)(nil),         // 24: pawl.api.v1.ListFeaturesRequest
-	(*ListFeaturesResponse)(nil),        // 25: pawl.api.v1.ListFeaturesResponse
-	(*ListCallsRequest)(nil),            // 26: pawl.api.v1.ListCallsRequest
-	(*ListCallsResponse)(nil),           // 27: pawl.api.v1.ListCallsResponse
-	(*NewCall)(nil),                     // 28: pawl.api.v1.NewCall
-	(*RecordedCall)(nil),                // 29: pawl.api.v1.RecordedCall
-	(*Journal)(nil),                     // 30: pawl.api.v1.Journal
-	(*InlineCaller)(nil),                // 31: pawl.api.v1.InlineCaller
-	(*AdvanceReport)(nil),               // 32: pawl.api.v1.AdvanceReport
-	(*CallNote)(nil),                    // 33: pawl.api.v1.CallNote
-	(*StepResult)(nil),                  // 34: pawl.api.v1.StepResult
-	(*SuspendFunction)(nil),             // 35: pawl.api.v1.SuspendFunction
-	(*ReturnFunction)(nil),              // 36: pawl.api.v1.ReturnFunction
-	(*FailFunction)(nil),                // 37: pawl.api.v1.FailFunction
-	(*CancelFunction)(nil),              // 38: pawl.api.v1.CancelFunction
-	(*ContinueFunction)(nil),            // 39: pawl.api.v1.ContinueFunction
-	(*AdvanceResult)(nil),               // 40: pawl.api.v1.AdvanceResult
-	(*CallReceipt)(nil),                 // 41: pawl.api.v1.CallReceipt
-	(*ReadReport)(nil),                  // 42: pawl.api.v1.ReadReport
-	(*Read)(nil),                        // 43: pawl.api.v1.Read
-	(*timestamppb.Timestamp)(nil),       // 44: google.protobuf.Timestamp
-	(*BranchLevel)(nil),                 // 45: pawl.api.v1.BranchLevel
+	(CallKind)(0),                        // 0: pawl.api.v1.CallKind
+	(FunctionRules)(0),                   // 1: pawl.api.v1.FunctionRules
+	(Declaration_State)(0),               // 2: pawl.api.v1.Declaration.State
+	(StepDefaults_Backoff)(0),            // 3: pawl.api.v1.StepDefaults.Backoff
+	(NewCall_KeyConflict)(0),             // 4: pawl.api.v1.NewCall.KeyConflict
+	(RecordedCall_Outcome)(0),            // 5: pawl.api.v1.RecordedCall.Outcome
+	(CallNote_Kind)(0),                   // 6: pawl.api.v1.CallNote.Kind
+	(ContinueFunction_Compensations)(0),  // 7: pawl.api.v1.ContinueFunction.Compensations
+	(*RegisterFunctionRequest)(nil),      // 8: pawl.api.v1.RegisterFunctionRequest
+	(*PayloadFields)(nil),                // 9: pawl.api.v1.PayloadFields
+	(*FunctionSettings)(nil),             // 10: pawl.api.v1.FunctionSettings
+	(*ToolDeclaration)(nil),              // 11: pawl.api.v1.ToolDeclaration
+	(*RequestDeclaration)(nil),           // 12: pawl.api.v1.RequestDeclaration
+	(*RegisterFunctionResponse)(nil),     // 13: pawl.api.v1.RegisterFunctionResponse
+	(*TriggerList)(nil),                  // 14: pawl.api.v1.TriggerList
+	(*Trigger)(nil),                      // 15: pawl.api.v1.Trigger
+	(*CronTrigger)(nil),                  // 16: pawl.api.v1.CronTrigger
+	(*EventTrigger)(nil),                 // 17: pawl.api.v1.EventTrigger
+	(*Declaration)(nil),                  // 18: pawl.api.v1.Declaration
+	(*RegisterStepsRequest)(nil),         // 19: pawl.api.v1.RegisterStepsRequest
+	(*StepDefaults)(nil),                 // 20: pawl.api.v1.StepDefaults
+	(*RegisterStepsResponse)(nil),        // 21: pawl.api.v1.RegisterStepsResponse
+	(*ListTriggersRequest)(nil),          // 22: pawl.api.v1.ListTriggersRequest
+	(*ListTriggersResponse)(nil),         // 23: pawl.api.v1.ListTriggersResponse
+	(*DeclaredTrigger)(nil),              // 24: pawl.api.v1.DeclaredTrigger
+	(*ListRemovedFunctionsRequest)(nil),  // 25: pawl.api.v1.ListRemovedFunctionsRequest
+	(*ListRemovedFunctionsResponse)(nil), // 26: pawl.api.v1.ListRemovedFunctionsResponse
+	(*ListFeaturesRequest)(nil),          // 27: pawl.api.v1.ListFeaturesRequest
+	(*ListFeaturesResponse)(nil),         // 28: pawl.api.v1.ListFeaturesResponse
+	(*ListCallsRequest)(nil),             // 29: pawl.api.v1.ListCallsRequest
+	(*ListCallsResponse)(nil),            // 30: pawl.api.v1.ListCallsResponse
+	(*NewCall)(nil),                      // 31: pawl.api.v1.NewCall
+	(*RecordedCall)(nil),                 // 32: pawl.api.v1.RecordedCall
+	(*Journal)(nil),                      // 33: pawl.api.v1.Journal
+	(*InlineCaller)(nil),                 // 34: pawl.api.v1.InlineCaller
+	(*AdvanceReport)(nil),                // 35: pawl.api.v1.AdvanceReport
+	(*CallNote)(nil),                     // 36: pawl.api.v1.CallNote
+	(*StepResult)(nil),                   // 37: pawl.api.v1.StepResult
+	(*SuspendFunction)(nil),              // 38: pawl.api.v1.SuspendFunction
+	(*ReturnFunction)(nil),               // 39: pawl.api.v1.ReturnFunction
+	(*FailFunction)(nil),                 // 40: pawl.api.v1.FailFunction
+	(*CancelFunction)(nil),               // 41: pawl.api.v1.CancelFunction
+	(*ContinueFunction)(nil),             // 42: pawl.api.v1.ContinueFunction
+	(*AdvanceResult)(nil),                // 43: pawl.api.v1.AdvanceResult
+	(*CallReceipt)(nil),                  // 44: pawl.api.v1.CallReceipt
+	(*ReadReport)(nil),                   // 45: pawl.api.v1.ReadReport
+	(*Read)(nil),                         // 46: pawl.api.v1.Read
+	(*timestamppb.Timestamp)(nil),        // 47: google.protobuf.Timestamp
+	(*BranchLevel)(nil),                  // 48: pawl.api.v1.BranchLevel
 }
 var file_pawl_api_v1_function_proto_depIdxs = []int32{
-	13, // 0: pawl.api.v1.RegisterFunctionRequest.triggers:type_name -> pawl.api.v1.TriggerList
-	11, // 1: pawl.api.v1.RegisterFunctionRequest.requests:type_name -> pawl.api.v1.RequestDeclaration
-	10, // 2: pawl.api.v1.RegisterFunctionRequest.tool:type_name -> pawl.api.v1.ToolDeclaration
-	9,  // 3: pawl.api.v1.RegisterFunctionRequest.settings:type_name -> pawl.api.v1.FunctionSettings
-	10, // 4: pawl.api.v1.RequestDeclaration.tool:type_name -> pawl.api.v1.ToolDeclaration
-	17, // 5: pawl.api.v1.RegisterFunctionResponse.triggers:type_name -> pawl.api.v1.Declaration
-	17, // 6: pawl.api.v1.RegisterFunctionResponse.settings:type_name -> pawl.api.v1.Declaration
-	14, // 7: pawl.api.v1.TriggerList.triggers:type_name -> pawl.api.v1.Trigger
-	15, // 8: pawl.api.v1.Trigger.cron:type_name -> pawl.api.v1.CronTrigger
-	16, // 9: pawl.api.v1.Trigger.event:type_name -> pawl.api.v1.EventTrigger
-	2,  // 10: pawl.api.v1.Declaration.state:type_name -> pawl.api.v1.Declaration.State
-	19, // 11: pawl.api.v1.RegisterStepsRequest.steps:type_name -> pawl.api.v1.StepDefaults
-	3,  // 12: pawl.api.v1.StepDefaults.backoff:type_name -> pawl.api.v1.StepDefaults.Backoff
-	17, // 13: pawl.api.v1.RegisterStepsResponse.declarations:type_name -> pawl.api.v1.Declaration
-	43, // 14: pawl.api.v1.ListTriggersRequest.read:type_name -> pawl.api.v1.Read
-	23, // 15: pawl.api.v1.ListTriggersResponse.triggers:type_name -> pawl.api.v1.DeclaredTrigger
-	2,  // 16: pawl.api.v1.DeclaredTrigger.state:type_name -> pawl.api.v1.Declaration.State
-	43, // 17: pawl.api.v1.ListCallsRequest.read:type_name -> pawl.api.v1.Read
-	30, // 18: pawl.api.v1.ListCallsResponse.journal:type_name -> pawl.api.v1.Journal
-	0,  // 19: pawl.api.v1.NewCall.kind:type_name -> pawl.api.v1.CallKind
-	44, // 20: pawl.api.v1.NewCall.until:type_name -> google.protobuf.Timestamp
-	45, // 21: pawl.api.v1.NewCall.branch:type_name -> pawl.api.v1.BranchLevel
-	4,  // 22: pawl.api.v1.NewCall.conflict:type_name -> pawl.api.v1.NewCall.KeyConflict
-	0,  // 23: pawl.api.v1.RecordedCall.kind:type_name -> pawl.api.v1.CallKind
-	5,  // 24: pawl.api.v1.RecordedCall.outcome:type_name -> pawl.api.v1.RecordedCall.Outcome
-	45, // 25: pawl.api.v1.RecordedCall.branch:type_name -> pawl.api.v1.BranchLevel
-	29, // 26: pawl.api.v1.Journal.calls:type_name -> pawl.api.v1.RecordedCall
-	31, // 27: pawl.api.v1.Journal.caller:type_name -> pawl.api.v1.InlineCaller
-	1,  // 28: pawl.api.v1.Journal.rules:type_name -> pawl.api.v1.FunctionRules
-	34, // 29: pawl.api.v1.AdvanceReport.done:type_name -> pawl.api.v1.StepResult
-	28, // 30: pawl.api.v1.AdvanceReport.calls:type_name -> pawl.api.v1.NewCall
-	35, // 31: pawl.api.v1.AdvanceReport.suspend:type_name -> pawl.api.v1.SuspendFunction
-	36, // 32: pawl.api.v1.AdvanceReport.return:type_name -> pawl.api.v1.ReturnFunction
-	37, // 33: pawl.api.v1.AdvanceReport.fail:type_name -> pawl.api.v1.FailFunction
-	38, // 34: pawl.api.v1.AdvanceReport.canceled:type_name -> pawl.api.v1.CancelFunction
-	39, // 35: pawl.api.v1.AdvanceReport.continue:type_name -> pawl.api.v1.ContinueFunction
-	33, // 36: pawl.api.v1.AdvanceReport.notes:type_name -> pawl.api.v1.CallNote
-	1,  // 37: pawl.api.v1.AdvanceReport.rules:type_name -> pawl.api.v1.FunctionRules
-	6,  // 38: pawl.api.v1.CallNote.kind:type_name -> pawl.api.v1.CallNote.Kind
-	7,  // 39: pawl.api.v1.ContinueFunction.compensations:type_name -> pawl.api.v1.ContinueFunction.Compensations
-	41, // 40: pawl.api.v1.AdvanceResult.calls:type_name -> pawl.api.v1.CallReceipt
-	8,  // 41: pawl.api.v1.FunctionService.Register:input_type -> pawl.api.v1.RegisterFunctionRequest
-	18, // 42: pawl.api.v1.FunctionService.RegisterSteps:input_type -> pawl.api.v1.RegisterStepsRequest
-	21, // 43: pawl.api.v1.FunctionService.Triggers:input_type -> pawl.api.v1.ListTriggersRequest
-	24, // 44: pawl.api.v1.FunctionService.Features:input_type -> pawl.api.v1.ListFeaturesRequest
-	26, // 45: pawl.api.v1.FunctionService.Calls:input_type -> pawl.api.v1.ListCallsRequest
-	12, // 46: pawl.api.v1.FunctionService.Register:output_type -> pawl.api.v1.RegisterFunctionResponse
-	20, // 47: pawl.api.v1.FunctionService.RegisterSteps:output_type -> pawl.api.v1.RegisterStepsResponse
-	22, // 48: pawl.api.v1.FunctionService.Triggers:output_type -> pawl.api.v1.ListTriggersResponse
-	25, // 49: pawl.api.v1.FunctionService.Features:output_type -> pawl.api.v1.ListFeaturesResponse
-	27, // 50: pawl.api.v1.FunctionService.Calls:output_type -> pawl.api.v1.ListCallsResponse
-	46, // [46:51] is the sub-list for method output_type
-	41, // [41:46] is the sub-list for method input_type
-	41, // [41:41] is the sub-list for extension type_name
-	41, // [41:41] is the sub-list for extension extendee
-	0,  // [0:41] is the sub-list for field type_name
+	14, // 0: pawl.api.v1.RegisterFunctionRequest.triggers:type_name -> pawl.api.v1.TriggerList
+	12, // 1: pawl.api.v1.RegisterFunctionRequest.requests:type_name -> pawl.api.v1.RequestDeclaration
+	11, // 2: pawl.api.v1.RegisterFunctionRequest.tool:type_name -> pawl.api.v1.ToolDeclaration
+	10, // 3: pawl.api.v1.RegisterFunctionRequest.settings:type_name -> pawl.api.v1.FunctionSettings
+	9,  // 4: pawl.api.v1.RegisterFunctionRequest.fields:type_name -> pawl.api.v1.PayloadFields
+	11, // 5: pawl.api.v1.RequestDeclaration.tool:type_name -> pawl.api.v1.ToolDeclaration
+	9,  // 6: pawl.api.v1.RequestDeclaration.fields:type_name -> pawl.api.v1.PayloadFields
+	18, // 7: pawl.api.v1.RegisterFunctionResponse.triggers:type_name -> pawl.api.v1.Declaration
+	18, // 8: pawl.api.v1.RegisterFunctionResponse.settings:type_name -> pawl.api.v1.Declaration
+	15, // 9: pawl.api.v1.TriggerList.triggers:type_name -> pawl.api.v1.Trigger
+	16, // 10: pawl.api.v1.Trigger.cron:type_name -> pawl.api.v1.CronTrigger
+	17, // 11: pawl.api.v1.Trigger.event:type_name -> pawl.api.v1.EventTrigger
+	2,  // 12: pawl.api.v1.Declaration.state:type_name -> pawl.api.v1.Declaration.State
+	20, // 13: pawl.api.v1.RegisterStepsRequest.steps:type_name -> pawl.api.v1.StepDefaults
+	3,  // 14: pawl.api.v1.StepDefaults.backoff:type_name -> pawl.api.v1.StepDefaults.Backoff
+	9,  // 15: pawl.api.v1.StepDefaults.fields:type_name -> pawl.api.v1.PayloadFields
+	18, // 16: pawl.api.v1.RegisterStepsResponse.declarations:type_name -> pawl.api.v1.Declaration
+	46, // 17: pawl.api.v1.ListTriggersRequest.read:type_name -> pawl.api.v1.Read
+	24, // 18: pawl.api.v1.ListTriggersResponse.triggers:type_name -> pawl.api.v1.DeclaredTrigger
+	2,  // 19: pawl.api.v1.DeclaredTrigger.state:type_name -> pawl.api.v1.Declaration.State
+	46, // 20: pawl.api.v1.ListCallsRequest.read:type_name -> pawl.api.v1.Read
+	33, // 21: pawl.api.v1.ListCallsResponse.journal:type_name -> pawl.api.v1.Journal
+	0,  // 22: pawl.api.v1.NewCall.kind:type_name -> pawl.api.v1.CallKind
+	47, // 23: pawl.api.v1.NewCall.until:type_name -> google.protobuf.Timestamp
+	48, // 24: pawl.api.v1.NewCall.branch:type_name -> pawl.api.v1.BranchLevel
+	4,  // 25: pawl.api.v1.NewCall.conflict:type_name -> pawl.api.v1.NewCall.KeyConflict
+	0,  // 26: pawl.api.v1.RecordedCall.kind:type_name -> pawl.api.v1.CallKind
+	5,  // 27: pawl.api.v1.RecordedCall.outcome:type_name -> pawl.api.v1.RecordedCall.Outcome
+	48, // 28: pawl.api.v1.RecordedCall.branch:type_name -> pawl.api.v1.BranchLevel
+	32, // 29: pawl.api.v1.Journal.calls:type_name -> pawl.api.v1.RecordedCall
+	34, // 30: pawl.api.v1.Journal.caller:type_name -> pawl.api.v1.InlineCaller
+	1,  // 31: pawl.api.v1.Journal.rules:type_name -> pawl.api.v1.FunctionRules
+	37, // 32: pawl.api.v1.AdvanceReport.done:type_name -> pawl.api.v1.StepResult
+	31, // 33: pawl.api.v1.AdvanceReport.calls:type_name -> pawl.api.v1.NewCall
+	38, // 34: pawl.api.v1.AdvanceReport.suspend:type_name -> pawl.api.v1.SuspendFunction
+	39, // 35: pawl.api.v1.AdvanceReport.return:type_name -> pawl.api.v1.ReturnFunction
+	40, // 36: pawl.api.v1.AdvanceReport.fail:type_name -> pawl.api.v1.FailFunction
+	41, // 37: pawl.api.v1.AdvanceReport.canceled:type_name -> pawl.api.v1.CancelFunction
+	42, // 38: pawl.api.v1.AdvanceReport.continue:type_name -> pawl.api.v1.ContinueFunction
+	36, // 39: pawl.api.v1.AdvanceReport.notes:type_name -> pawl.api.v1.CallNote
+	1,  // 40: pawl.api.v1.AdvanceReport.rules:type_name -> pawl.api.v1.FunctionRules
+	6,  // 41: pawl.api.v1.CallNote.kind:type_name -> pawl.api.v1.CallNote.Kind
+	7,  // 42: pawl.api.v1.ContinueFunction.compensations:type_name -> pawl.api.v1.ContinueFunction.Compensations
+	44, // 43: pawl.api.v1.AdvanceResult.calls:type_name -> pawl.api.v1.CallReceipt
+	8,  // 44: pawl.api.v1.FunctionService.Register:input_type -> pawl.api.v1.RegisterFunctionRequest
+	19, // 45: pawl.api.v1.FunctionService.RegisterSteps:input_type -> pawl.api.v1.RegisterStepsRequest
+	22, // 46: pawl.api.v1.FunctionService.Triggers:input_type -> pawl.api.v1.ListTriggersRequest
+	25, // 47: pawl.api.v1.FunctionService.Removed:input_type -> pawl.api.v1.ListRemovedFunctionsRequest
+	27, // 48: pawl.api.v1.FunctionService.Features:input_type -> pawl.api.v1.ListFeaturesRequest
+	29, // 49: pawl.api.v1.FunctionService.Calls:input_type -> pawl.api.v1.ListCallsRequest
+	13, // 50: pawl.api.v1.FunctionService.Register:output_type -> pawl.api.v1.RegisterFunctionResponse
+	21, // 51: pawl.api.v1.FunctionService.RegisterSteps:output_type -> pawl.api.v1.RegisterStepsResponse
+	23, // 52: pawl.api.v1.FunctionService.Triggers:output_type -> pawl.api.v1.ListTriggersResponse
+	26, // 53: pawl.api.v1.FunctionService.Removed:output_type -> pawl.api.v1.ListRemovedFunctionsResponse
+	28, // 54: pawl.api.v1.FunctionService.Features:output_type -> pawl.api.v1.ListFeaturesResponse
+	30, // 55: pawl.api.v1.FunctionService.Calls:output_type -> pawl.api.v1.ListCallsResponse
+	50, // [50:56] is the sub-list for method output_type
+	44, // [44:50] is the sub-list for method input_type
+	44, // [44:44] is the sub-list for extension type_name
+	44, // [44:44] is the sub-list for extension extendee
+	0,  // [0:44] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_function_proto_init() }
@@ -4180,12 +4475,12 @@ func file_pawl_api_v1_function_proto_init() {
 	}
 	file_pawl_api_v1_call_proto_init()
 	file_pawl_api_v1_common_proto_init()
-	file_pawl_api_v1_function_proto_msgTypes[6].OneofWrappers = []any{
+	file_pawl_api_v1_function_proto_msgTypes[7].OneofWrappers = []any{
 		(*Trigger_Cron)(nil),
 		(*Trigger_Event)(nil),
 	}
-	file_pawl_api_v1_function_proto_msgTypes[11].OneofWrappers = []any{}
-	file_pawl_api_v1_function_proto_msgTypes[24].OneofWrappers = []any{
+	file_pawl_api_v1_function_proto_msgTypes[12].OneofWrappers = []any{}
+	file_pawl_api_v1_function_proto_msgTypes[27].OneofWrappers = []any{
 		(*AdvanceReport_Suspend)(nil),
 		(*AdvanceReport_Return)(nil),
 		(*AdvanceReport_Fail)(nil),
@@ -4198,7 +4493,7 @@ func file_pawl_api_v1_function_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pawl_api_v1_function_proto_rawDesc), len(file_pawl_api_v1_function_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   35,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -621,7 +621,8 @@ type LeasedTask struct {
 	// For the task of a function: the rules of the execution. If it is unset, the first report selects them.
 	Rules FunctionRules `protobuf:"varint,75,opt,name=rules,proto3,enum=pawl.api.v1.FunctionRules" json:"rules,omitempty"`
 	// For the task of a function: a JSON object whose lists "input" and "state" have the field declarations of the code
-	// that may have written that data. It is empty if no declaration has changed. See docs/internals/renamed-fields.md.
+	// that may have written that data. For a forward-only function and its steps, the member "history" has the history of
+	// the input's fields. It is empty if no declaration has changed. See docs/internals/renamed-fields.md.
 	FieldOrigins  string `protobuf:"bytes,90,opt,name=field_origins,json=fieldOrigins,proto3" json:"field_origins,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

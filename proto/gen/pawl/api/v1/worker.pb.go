@@ -1087,7 +1087,10 @@ type FailReport struct {
 	UnusableResult bool `protobuf:"varint,6,opt,name=unusable_result,json=unusableResult,proto3" json:"unusable_result,omitempty"`
 	// Further attempts would cost money. A forward-only function parks the call as if it had no retry
 	// left, unless the call receives its errors. Any other caller ignores this field.
-	Park          bool `protobuf:"varint,7,opt,name=park,proto3" json:"park,omitempty"`
+	Park bool `protobuf:"varint,7,opt,name=park,proto3" json:"park,omitempty"`
+	// With code_mismatch, and without terminal: the worker has not run the step, because it would drop an argument that
+	// newer code has written. After the resolution AGAIN, the next lease allows that.
+	Outdated      bool `protobuf:"varint,8,opt,name=outdated,proto3" json:"outdated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1167,6 +1170,13 @@ func (x *FailReport) GetUnusableResult() bool {
 func (x *FailReport) GetPark() bool {
 	if x != nil {
 		return x.Park
+	}
+	return false
+}
+
+func (x *FailReport) GetOutdated() bool {
+	if x != nil {
+		return x.Outdated
 	}
 	return false
 }
@@ -1575,7 +1585,7 @@ const file_pawl_api_v1_worker_proto_rawDesc = "" +
 	" \x01(\v2\x17.pawl.api.v1.ReadReportH\x00R\x04readB\x06\n" +
 	"\x04what\"(\n" +
 	"\x0eCompleteReport\x12\x16\n" +
-	"\x06output\x18\x01 \x01(\tR\x06output\"\xe8\x01\n" +
+	"\x06output\x18\x01 \x01(\tR\x06output\"\x84\x02\n" +
 	"\n" +
 	"FailReport\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x1a\n" +
@@ -1584,7 +1594,8 @@ const file_pawl_api_v1_worker_proto_rawDesc = "" +
 	"\x12retry_after_millis\x18\x04 \x01(\x03R\x10retryAfterMillis\x12#\n" +
 	"\rcode_mismatch\x18\x05 \x01(\bR\fcodeMismatch\x12'\n" +
 	"\x0funusable_result\x18\x06 \x01(\bR\x0eunusableResult\x12\x12\n" +
-	"\x04park\x18\a \x01(\bR\x04park\"S\n" +
+	"\x04park\x18\a \x01(\bR\x04park\x12\x1a\n" +
+	"\boutdated\x18\b \x01(\bR\boutdated\"S\n" +
 	"\x0eProgressReport\x12\x16\n" +
 	"\x06output\x18\x01 \x01(\tR\x06output\x12)\n" +
 	"\x10callback_seconds\x18\x02 \x01(\x05R\x0fcallbackSeconds\"\x0e\n" +

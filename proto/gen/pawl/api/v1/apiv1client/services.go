@@ -85,6 +85,9 @@ type FunctionServiceClient interface {
 	RegisterSteps(ctx context.Context, req *v1.RegisterStepsRequest) (*v1.RegisterStepsResponse, error)
 	// Triggers returns the triggers that a function has declared.
 	Triggers(ctx context.Context, req *v1.ListTriggersRequest) (*v1.ListTriggersResponse, error)
+	// Removed returns the forward-only functions that the deployed version of a program serves, and that the
+	// given version lacks. The deployed version is the most similar build or worker.
+	Removed(ctx context.Context, req *v1.ListRemovedFunctionsRequest) (*v1.ListRemovedFunctionsResponse, error)
 	// Features returns the optional features that all nodes support. An older node ignores unknown
 	// fields, so a client must check for a feature before it sends the feature's fields.
 	Features(ctx context.Context, req *v1.ListFeaturesRequest) (*v1.ListFeaturesResponse, error)

@@ -43,6 +43,8 @@ const (
 	// FunctionServiceTriggersProcedure is the fully-qualified name of the FunctionService's Triggers
 	// RPC.
 	FunctionServiceTriggersProcedure = "/pawl.api.v1.FunctionService/Triggers"
+	// FunctionServiceRemovedProcedure is the fully-qualified name of the FunctionService's Removed RPC.
+	FunctionServiceRemovedProcedure = "/pawl.api.v1.FunctionService/Removed"
 	// FunctionServiceFeaturesProcedure is the fully-qualified name of the FunctionService's Features
 	// RPC.
 	FunctionServiceFeaturesProcedure = "/pawl.api.v1.FunctionService/Features"
@@ -85,6 +87,13 @@ func NewFunctionServiceClient(httpClient connect.HTTPClient, baseURL string, opt
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 			connect.WithClientOptions(opts...),
 		),
+		removed: connect.NewClient[v1.ListRemovedFunctionsRequest, v1.ListRemovedFunctionsResponse](
+			httpClient,
+			baseURL+FunctionServiceRemovedProcedure,
+			connect.WithSchema(functionServiceMethods.ByName("Removed")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
 		features: connect.NewClient[v1.ListFeaturesRequest, v1.ListFeaturesResponse](
 			httpClient,
 			baseURL+FunctionServiceFeaturesProcedure,
@@ -107,6 +116,7 @@ type functionServiceClient struct {
 	register      *connect.Client[v1.RegisterFunctionRequest, v1.RegisterFunctionResponse]
 	registerSteps *connect.Client[v1.RegisterStepsRequest, v1.RegisterStepsResponse]
 	triggers      *connect.Client[v1.ListTriggersRequest, v1.ListTriggersResponse]
+	removed       *connect.Client[v1.ListRemovedFunctionsRequest, v1.ListRemovedFunctionsResponse]
 	features      *connect.Client[v1.ListFeaturesRequest, v1.ListFeaturesResponse]
 	calls         *connect.Client[v1.ListCallsRequest, v1.ListCallsResponse]
 }
@@ -132,6 +142,15 @@ func (c *functionServiceClient) RegisterSteps(ctx context.Context, req *v1.Regis
 // Triggers calls pawl.api.v1.FunctionService.Triggers.
 func (c *functionServiceClient) Triggers(ctx context.Context, req *v1.ListTriggersRequest) (*v1.ListTriggersResponse, error) {
 	response, err := c.triggers.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// Removed calls pawl.api.v1.FunctionService.Removed.
+func (c *functionServiceClient) Removed(ctx context.Context, req *v1.ListRemovedFunctionsRequest) (*v1.ListRemovedFunctionsResponse, error) {
+	response, err := c.removed.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
@@ -169,6 +188,9 @@ type FunctionServiceHandler interface {
 	RegisterSteps(context.Context, *v1.RegisterStepsRequest) (*v1.RegisterStepsResponse, error)
 	// Triggers returns the triggers that a function has declared.
 	Triggers(context.Context, *v1.ListTriggersRequest) (*v1.ListTriggersResponse, error)
+	// Removed returns the forward-only functions that the deployed version of a program serves, and that the
+	// given version lacks. The deployed version is the most similar build or worker.
+	Removed(context.Context, *v1.ListRemovedFunctionsRequest) (*v1.ListRemovedFunctionsResponse, error)
 	// Features returns the optional features that all nodes support. An older node ignores unknown
 	// fields, so a client must check for a feature before it sends the feature's fields.
 	Features(context.Context, *v1.ListFeaturesRequest) (*v1.ListFeaturesResponse, error)
@@ -205,6 +227,13 @@ func NewFunctionServiceHandler(svc FunctionServiceHandler, opts ...connect.Handl
 		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 		connect.WithHandlerOptions(opts...),
 	)
+	functionServiceRemovedHandler := connect.NewUnaryHandlerSimple(
+		FunctionServiceRemovedProcedure,
+		svc.Removed,
+		connect.WithSchema(functionServiceMethods.ByName("Removed")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
 	functionServiceFeaturesHandler := connect.NewUnaryHandlerSimple(
 		FunctionServiceFeaturesProcedure,
 		svc.Features,
@@ -227,6 +256,8 @@ func NewFunctionServiceHandler(svc FunctionServiceHandler, opts ...connect.Handl
 			functionServiceRegisterStepsHandler.ServeHTTP(w, r)
 		case FunctionServiceTriggersProcedure:
 			functionServiceTriggersHandler.ServeHTTP(w, r)
+		case FunctionServiceRemovedProcedure:
+			functionServiceRemovedHandler.ServeHTTP(w, r)
 		case FunctionServiceFeaturesProcedure:
 			functionServiceFeaturesHandler.ServeHTTP(w, r)
 		case FunctionServiceCallsProcedure:
@@ -250,6 +281,10 @@ func (UnimplementedFunctionServiceHandler) RegisterSteps(context.Context, *v1.Re
 
 func (UnimplementedFunctionServiceHandler) Triggers(context.Context, *v1.ListTriggersRequest) (*v1.ListTriggersResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.FunctionService.Triggers is not implemented"))
+}
+
+func (UnimplementedFunctionServiceHandler) Removed(context.Context, *v1.ListRemovedFunctionsRequest) (*v1.ListRemovedFunctionsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.FunctionService.Removed is not implemented"))
 }
 
 func (UnimplementedFunctionServiceHandler) Features(context.Context, *v1.ListFeaturesRequest) (*v1.ListFeaturesResponse, error) {

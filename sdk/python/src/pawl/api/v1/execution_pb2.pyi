@@ -773,12 +773,14 @@ class ResolveCallRequest(_message.Message):
     def __init__(self, execution_id: _Optional[str] = ..., call: _Optional[str] = ..., action: _Optional[_Union[ResolveCallRequest.Action, str]] = ..., result: _Optional[str] = ..., error: _Optional[str] = ..., reason: _Optional[str] = ..., request_id: _Optional[str] = ..., dry_run: bool = ...) -> None: ...
 
 class ResolveCallResponse(_message.Message):
-    __slots__ = ("position", "warning")
+    __slots__ = ("position", "warning", "result_problem")
     POSITION_FIELD_NUMBER: _ClassVar[int]
     WARNING_FIELD_NUMBER: _ClassVar[int]
+    RESULT_PROBLEM_FIELD_NUMBER: _ClassVar[int]
     position: str
     warning: str
-    def __init__(self, position: _Optional[str] = ..., warning: _Optional[str] = ...) -> None: ...
+    result_problem: str
+    def __init__(self, position: _Optional[str] = ..., warning: _Optional[str] = ..., result_problem: _Optional[str] = ...) -> None: ...
 
 class RerunExecutionRequest(_message.Message):
     __slots__ = ("execution_id", "task_id", "task_input", "workflow_input", "correlation", "request_id", "reason", "dry_run", "result", "confirm", "require_confirmation", "discard_messages", "all_later", "build")
@@ -1174,7 +1176,7 @@ class WaitReason(_message.Message):
     def __init__(self, task_id: _Optional[str] = ..., ref: _Optional[str] = ..., kind: _Optional[str] = ..., text: _Optional[str] = ..., depth: _Optional[int] = ..., until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., count: _Optional[int] = ..., queue: _Optional[str] = ..., task_type: _Optional[str] = ..., of: _Optional[_Iterable[str]] = ..., names: _Optional[_Iterable[str]] = ..., policy: _Optional[str] = ..., key: _Optional[str] = ..., remedy: _Optional[_Union[Remedy, _Mapping]] = ..., location: _Optional[str] = ..., advice: _Optional[_Iterable[_Union[_common_pb2.Advice, _Mapping]]] = ..., summary: _Optional[str] = ..., details: _Optional[str] = ..., last_error: _Optional[str] = ...) -> None: ...
 
 class Remedy(_message.Message):
-    __slots__ = ("execution_id", "definition", "call", "name", "retry", "actions", "idempotency_key", "error", "call_id")
+    __slots__ = ("execution_id", "definition", "call", "name", "retry", "actions", "idempotency_key", "error", "call_id", "result_shape")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     DEFINITION_FIELD_NUMBER: _ClassVar[int]
     CALL_FIELD_NUMBER: _ClassVar[int]
@@ -1184,6 +1186,7 @@ class Remedy(_message.Message):
     IDEMPOTENCY_KEY_FIELD_NUMBER: _ClassVar[int]
     ERROR_FIELD_NUMBER: _ClassVar[int]
     CALL_ID_FIELD_NUMBER: _ClassVar[int]
+    RESULT_SHAPE_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     definition: str
     call: str
@@ -1193,7 +1196,8 @@ class Remedy(_message.Message):
     idempotency_key: str
     error: str
     call_id: str
-    def __init__(self, execution_id: _Optional[str] = ..., definition: _Optional[str] = ..., call: _Optional[str] = ..., name: _Optional[str] = ..., retry: bool = ..., actions: _Optional[_Iterable[_Union[ResolveCallRequest.Action, str]]] = ..., idempotency_key: _Optional[str] = ..., error: _Optional[str] = ..., call_id: _Optional[str] = ...) -> None: ...
+    result_shape: str
+    def __init__(self, execution_id: _Optional[str] = ..., definition: _Optional[str] = ..., call: _Optional[str] = ..., name: _Optional[str] = ..., retry: bool = ..., actions: _Optional[_Iterable[_Union[ResolveCallRequest.Action, str]]] = ..., idempotency_key: _Optional[str] = ..., error: _Optional[str] = ..., call_id: _Optional[str] = ..., result_shape: _Optional[str] = ...) -> None: ...
 
 class InspectExecutionRequest(_message.Message):
     __slots__ = ("execution_id", "read")

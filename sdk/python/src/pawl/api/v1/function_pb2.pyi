@@ -54,7 +54,7 @@ FUNCTION_RULES_V0_4: FunctionRules
 FUNCTION_RULES_V0_6: FunctionRules
 
 class RegisterFunctionRequest(_message.Message):
-    __slots__ = ("name", "version", "protocol", "triggers", "requests", "entity", "tool", "strict", "domain", "forward_only", "settings", "input_fields", "state_fields", "state_version")
+    __slots__ = ("name", "version", "protocol", "triggers", "requests", "entity", "tool", "strict", "domain", "forward_only", "settings", "input_fields", "state_fields", "state_version", "fields")
     NAME_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     PROTOCOL_FIELD_NUMBER: _ClassVar[int]
@@ -69,6 +69,7 @@ class RegisterFunctionRequest(_message.Message):
     INPUT_FIELDS_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELDS_FIELD_NUMBER: _ClassVar[int]
     STATE_VERSION_FIELD_NUMBER: _ClassVar[int]
+    FIELDS_FIELD_NUMBER: _ClassVar[int]
     name: str
     version: int
     protocol: int
@@ -83,7 +84,16 @@ class RegisterFunctionRequest(_message.Message):
     input_fields: str
     state_fields: str
     state_version: int
-    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., protocol: _Optional[int] = ..., triggers: _Optional[_Union[TriggerList, _Mapping]] = ..., requests: _Optional[_Iterable[_Union[RequestDeclaration, _Mapping]]] = ..., entity: _Optional[str] = ..., tool: _Optional[_Union[ToolDeclaration, _Mapping]] = ..., strict: bool = ..., domain: _Optional[str] = ..., forward_only: bool = ..., settings: _Optional[_Union[FunctionSettings, _Mapping]] = ..., input_fields: _Optional[str] = ..., state_fields: _Optional[str] = ..., state_version: _Optional[int] = ...) -> None: ...
+    fields: PayloadFields
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., protocol: _Optional[int] = ..., triggers: _Optional[_Union[TriggerList, _Mapping]] = ..., requests: _Optional[_Iterable[_Union[RequestDeclaration, _Mapping]]] = ..., entity: _Optional[str] = ..., tool: _Optional[_Union[ToolDeclaration, _Mapping]] = ..., strict: bool = ..., domain: _Optional[str] = ..., forward_only: bool = ..., settings: _Optional[_Union[FunctionSettings, _Mapping]] = ..., input_fields: _Optional[str] = ..., state_fields: _Optional[str] = ..., state_version: _Optional[int] = ..., fields: _Optional[_Union[PayloadFields, _Mapping]] = ...) -> None: ...
+
+class PayloadFields(_message.Message):
+    __slots__ = ("input", "result")
+    INPUT_FIELD_NUMBER: _ClassVar[int]
+    RESULT_FIELD_NUMBER: _ClassVar[int]
+    input: str
+    result: str
+    def __init__(self, input: _Optional[str] = ..., result: _Optional[str] = ...) -> None: ...
 
 class FunctionSettings(_message.Message):
     __slots__ = ("time_limit_seconds", "masked_fields", "description", "input_schema")
@@ -110,14 +120,16 @@ class ToolDeclaration(_message.Message):
     def __init__(self, enabled: bool = ..., description: _Optional[str] = ..., input_schema: _Optional[str] = ..., output_schema: _Optional[str] = ...) -> None: ...
 
 class RequestDeclaration(_message.Message):
-    __slots__ = ("name", "starts", "tool")
+    __slots__ = ("name", "starts", "tool", "fields")
     NAME_FIELD_NUMBER: _ClassVar[int]
     STARTS_FIELD_NUMBER: _ClassVar[int]
     TOOL_FIELD_NUMBER: _ClassVar[int]
+    FIELDS_FIELD_NUMBER: _ClassVar[int]
     name: str
     starts: bool
     tool: ToolDeclaration
-    def __init__(self, name: _Optional[str] = ..., starts: bool = ..., tool: _Optional[_Union[ToolDeclaration, _Mapping]] = ...) -> None: ...
+    fields: PayloadFields
+    def __init__(self, name: _Optional[str] = ..., starts: bool = ..., tool: _Optional[_Union[ToolDeclaration, _Mapping]] = ..., fields: _Optional[_Union[PayloadFields, _Mapping]] = ...) -> None: ...
 
 class RegisterFunctionResponse(_message.Message):
     __slots__ = ("existing", "position", "protocol", "triggers", "settings")
@@ -204,15 +216,17 @@ class Declaration(_message.Message):
     def __init__(self, name: _Optional[str] = ..., state: _Optional[_Union[Declaration.State, str]] = ..., warning: _Optional[str] = ...) -> None: ...
 
 class RegisterStepsRequest(_message.Message):
-    __slots__ = ("steps", "domain")
+    __slots__ = ("steps", "domain", "program")
     STEPS_FIELD_NUMBER: _ClassVar[int]
     DOMAIN_FIELD_NUMBER: _ClassVar[int]
+    PROGRAM_FIELD_NUMBER: _ClassVar[int]
     steps: _containers.RepeatedCompositeFieldContainer[StepDefaults]
     domain: str
-    def __init__(self, steps: _Optional[_Iterable[_Union[StepDefaults, _Mapping]]] = ..., domain: _Optional[str] = ...) -> None: ...
+    program: str
+    def __init__(self, steps: _Optional[_Iterable[_Union[StepDefaults, _Mapping]]] = ..., domain: _Optional[str] = ..., program: _Optional[str] = ...) -> None: ...
 
 class StepDefaults(_message.Message):
-    __slots__ = ("name", "retries", "retry_delay_seconds", "max_retry_delay_seconds", "backoff", "timeout_seconds", "total_timeout_seconds", "progress_timeout_seconds", "park")
+    __slots__ = ("name", "retries", "retry_delay_seconds", "max_retry_delay_seconds", "backoff", "timeout_seconds", "total_timeout_seconds", "progress_timeout_seconds", "park", "fields")
     class Backoff(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         BACKOFF_UNSPECIFIED: _ClassVar[StepDefaults.Backoff]
@@ -232,6 +246,7 @@ class StepDefaults(_message.Message):
     TOTAL_TIMEOUT_SECONDS_FIELD_NUMBER: _ClassVar[int]
     PROGRESS_TIMEOUT_SECONDS_FIELD_NUMBER: _ClassVar[int]
     PARK_FIELD_NUMBER: _ClassVar[int]
+    FIELDS_FIELD_NUMBER: _ClassVar[int]
     name: str
     retries: int
     retry_delay_seconds: int
@@ -241,7 +256,8 @@ class StepDefaults(_message.Message):
     total_timeout_seconds: int
     progress_timeout_seconds: int
     park: bool
-    def __init__(self, name: _Optional[str] = ..., retries: _Optional[int] = ..., retry_delay_seconds: _Optional[int] = ..., max_retry_delay_seconds: _Optional[int] = ..., backoff: _Optional[_Union[StepDefaults.Backoff, str]] = ..., timeout_seconds: _Optional[int] = ..., total_timeout_seconds: _Optional[int] = ..., progress_timeout_seconds: _Optional[int] = ..., park: bool = ...) -> None: ...
+    fields: PayloadFields
+    def __init__(self, name: _Optional[str] = ..., retries: _Optional[int] = ..., retry_delay_seconds: _Optional[int] = ..., max_retry_delay_seconds: _Optional[int] = ..., backoff: _Optional[_Union[StepDefaults.Backoff, str]] = ..., timeout_seconds: _Optional[int] = ..., total_timeout_seconds: _Optional[int] = ..., progress_timeout_seconds: _Optional[int] = ..., park: bool = ..., fields: _Optional[_Union[PayloadFields, _Mapping]] = ...) -> None: ...
 
 class RegisterStepsResponse(_message.Message):
     __slots__ = ("declarations", "position")
@@ -281,6 +297,20 @@ class DeclaredTrigger(_message.Message):
     removed: bool
     def __init__(self, name: _Optional[str] = ..., kind: _Optional[str] = ..., state: _Optional[_Union[Declaration.State, str]] = ..., source: _Optional[str] = ..., removed: bool = ...) -> None: ...
 
+class ListRemovedFunctionsRequest(_message.Message):
+    __slots__ = ("functions", "steps")
+    FUNCTIONS_FIELD_NUMBER: _ClassVar[int]
+    STEPS_FIELD_NUMBER: _ClassVar[int]
+    functions: _containers.RepeatedScalarFieldContainer[str]
+    steps: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, functions: _Optional[_Iterable[str]] = ..., steps: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class ListRemovedFunctionsResponse(_message.Message):
+    __slots__ = ("functions",)
+    FUNCTIONS_FIELD_NUMBER: _ClassVar[int]
+    functions: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, functions: _Optional[_Iterable[str]] = ...) -> None: ...
+
 class ListFeaturesRequest(_message.Message):
     __slots__ = ()
     def __init__(self) -> None: ...
@@ -292,13 +322,15 @@ class ListFeaturesResponse(_message.Message):
     def __init__(self, features: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ListCallsRequest(_message.Message):
-    __slots__ = ("execution_id", "read")
+    __slots__ = ("execution_id", "read", "inputs")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     FROM_FIELD_NUMBER: _ClassVar[int]
     READ_FIELD_NUMBER: _ClassVar[int]
+    INPUTS_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     read: _common_pb2.Read
-    def __init__(self, execution_id: _Optional[str] = ..., read: _Optional[_Union[_common_pb2.Read, _Mapping]] = ..., **kwargs) -> None: ...
+    inputs: bool
+    def __init__(self, execution_id: _Optional[str] = ..., read: _Optional[_Union[_common_pb2.Read, _Mapping]] = ..., inputs: bool = ..., **kwargs) -> None: ...
 
 class ListCallsResponse(_message.Message):
     __slots__ = ("journal", "position")
@@ -309,7 +341,7 @@ class ListCallsResponse(_message.Message):
     def __init__(self, journal: _Optional[_Union[Journal, _Mapping]] = ..., position: _Optional[str] = ...) -> None: ...
 
 class NewCall(_message.Message):
-    __slots__ = ("ref", "kind", "name", "digest", "input", "local", "compensation", "version", "millis", "until", "shielded", "compensated_by", "interrupted", "replaces", "key", "domain", "request", "rejects", "child", "validated", "inline", "branch", "branch_known", "joined", "seen_failure", "handler", "strict", "repeats", "conflict", "may_repeat", "moved_value", "raise_errors", "location")
+    __slots__ = ("ref", "kind", "name", "digest", "input", "local", "compensation", "version", "millis", "until", "shielded", "compensated_by", "interrupted", "replaces", "key", "domain", "request", "rejects", "child", "validated", "inline", "branch", "branch_known", "joined", "seen_failure", "handler", "strict", "repeats", "conflict", "may_repeat", "moved_value", "raise_errors", "location", "fields")
     class KeyConflict(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         JOIN: _ClassVar[NewCall.KeyConflict]
@@ -351,6 +383,7 @@ class NewCall(_message.Message):
     MOVED_VALUE_FIELD_NUMBER: _ClassVar[int]
     RAISE_ERRORS_FIELD_NUMBER: _ClassVar[int]
     LOCATION_FIELD_NUMBER: _ClassVar[int]
+    FIELDS_FIELD_NUMBER: _ClassVar[int]
     ref: str
     kind: CallKind
     name: str
@@ -384,10 +417,11 @@ class NewCall(_message.Message):
     moved_value: bool
     raise_errors: bool
     location: str
-    def __init__(self, ref: _Optional[str] = ..., kind: _Optional[_Union[CallKind, str]] = ..., name: _Optional[str] = ..., digest: _Optional[int] = ..., input: _Optional[str] = ..., local: bool = ..., compensation: bool = ..., version: _Optional[int] = ..., millis: _Optional[int] = ..., until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., shielded: bool = ..., compensated_by: _Optional[str] = ..., interrupted: bool = ..., replaces: _Optional[str] = ..., key: _Optional[str] = ..., domain: _Optional[str] = ..., request: _Optional[str] = ..., rejects: bool = ..., child: bool = ..., validated: bool = ..., inline: bool = ..., branch: _Optional[_Iterable[_Union[_call_pb2.BranchLevel, _Mapping]]] = ..., branch_known: bool = ..., joined: bool = ..., seen_failure: _Optional[int] = ..., handler: bool = ..., strict: bool = ..., repeats: _Optional[str] = ..., conflict: _Optional[_Union[NewCall.KeyConflict, str]] = ..., may_repeat: _Optional[str] = ..., moved_value: bool = ..., raise_errors: bool = ..., location: _Optional[str] = ...) -> None: ...
+    fields: str
+    def __init__(self, ref: _Optional[str] = ..., kind: _Optional[_Union[CallKind, str]] = ..., name: _Optional[str] = ..., digest: _Optional[int] = ..., input: _Optional[str] = ..., local: bool = ..., compensation: bool = ..., version: _Optional[int] = ..., millis: _Optional[int] = ..., until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., shielded: bool = ..., compensated_by: _Optional[str] = ..., interrupted: bool = ..., replaces: _Optional[str] = ..., key: _Optional[str] = ..., domain: _Optional[str] = ..., request: _Optional[str] = ..., rejects: bool = ..., child: bool = ..., validated: bool = ..., inline: bool = ..., branch: _Optional[_Iterable[_Union[_call_pb2.BranchLevel, _Mapping]]] = ..., branch_known: bool = ..., joined: bool = ..., seen_failure: _Optional[int] = ..., handler: bool = ..., strict: bool = ..., repeats: _Optional[str] = ..., conflict: _Optional[_Union[NewCall.KeyConflict, str]] = ..., may_repeat: _Optional[str] = ..., moved_value: bool = ..., raise_errors: bool = ..., location: _Optional[str] = ..., fields: _Optional[str] = ...) -> None: ...
 
 class RecordedCall(_message.Message):
-    __slots__ = ("id", "ref", "kind", "name", "digest", "outcome", "entry", "output", "reason", "compensation", "compensated_by", "changed_arguments", "cleanup", "request", "unvalidated", "inline", "branch", "strict", "key", "unknown_outcome", "retried", "after_failure", "handler", "refused", "held", "undecided", "same_as", "arrival", "deliver_at", "overtaken", "ended_millis", "clock_millis")
+    __slots__ = ("id", "ref", "kind", "name", "digest", "outcome", "entry", "output", "reason", "compensation", "compensated_by", "changed_arguments", "cleanup", "request", "unvalidated", "inline", "branch", "strict", "key", "unknown_outcome", "retried", "after_failure", "handler", "refused", "held", "undecided", "same_as", "arrival", "deliver_at", "overtaken", "ended_millis", "clock_millis", "result_history", "keeps_signal", "input", "child_key", "argument_histories")
     class Outcome(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         OPEN: _ClassVar[RecordedCall.Outcome]
@@ -434,6 +468,11 @@ class RecordedCall(_message.Message):
     OVERTAKEN_FIELD_NUMBER: _ClassVar[int]
     ENDED_MILLIS_FIELD_NUMBER: _ClassVar[int]
     CLOCK_MILLIS_FIELD_NUMBER: _ClassVar[int]
+    RESULT_HISTORY_FIELD_NUMBER: _ClassVar[int]
+    KEEPS_SIGNAL_FIELD_NUMBER: _ClassVar[int]
+    INPUT_FIELD_NUMBER: _ClassVar[int]
+    CHILD_KEY_FIELD_NUMBER: _ClassVar[int]
+    ARGUMENT_HISTORIES_FIELD_NUMBER: _ClassVar[int]
     id: int
     ref: str
     kind: CallKind
@@ -466,7 +505,12 @@ class RecordedCall(_message.Message):
     overtaken: bool
     ended_millis: int
     clock_millis: int
-    def __init__(self, id: _Optional[int] = ..., ref: _Optional[str] = ..., kind: _Optional[_Union[CallKind, str]] = ..., name: _Optional[str] = ..., digest: _Optional[int] = ..., outcome: _Optional[_Union[RecordedCall.Outcome, str]] = ..., entry: _Optional[int] = ..., output: _Optional[str] = ..., reason: _Optional[str] = ..., compensation: bool = ..., compensated_by: _Optional[str] = ..., changed_arguments: bool = ..., cleanup: bool = ..., request: _Optional[str] = ..., unvalidated: bool = ..., inline: bool = ..., branch: _Optional[_Iterable[_Union[_call_pb2.BranchLevel, _Mapping]]] = ..., strict: bool = ..., key: _Optional[str] = ..., unknown_outcome: bool = ..., retried: bool = ..., after_failure: bool = ..., handler: bool = ..., refused: bool = ..., held: bool = ..., undecided: bool = ..., same_as: _Optional[str] = ..., arrival: _Optional[int] = ..., deliver_at: _Optional[int] = ..., overtaken: bool = ..., ended_millis: _Optional[int] = ..., clock_millis: _Optional[int] = ...) -> None: ...
+    result_history: str
+    keeps_signal: bool
+    input: str
+    child_key: str
+    argument_histories: str
+    def __init__(self, id: _Optional[int] = ..., ref: _Optional[str] = ..., kind: _Optional[_Union[CallKind, str]] = ..., name: _Optional[str] = ..., digest: _Optional[int] = ..., outcome: _Optional[_Union[RecordedCall.Outcome, str]] = ..., entry: _Optional[int] = ..., output: _Optional[str] = ..., reason: _Optional[str] = ..., compensation: bool = ..., compensated_by: _Optional[str] = ..., changed_arguments: bool = ..., cleanup: bool = ..., request: _Optional[str] = ..., unvalidated: bool = ..., inline: bool = ..., branch: _Optional[_Iterable[_Union[_call_pb2.BranchLevel, _Mapping]]] = ..., strict: bool = ..., key: _Optional[str] = ..., unknown_outcome: bool = ..., retried: bool = ..., after_failure: bool = ..., handler: bool = ..., refused: bool = ..., held: bool = ..., undecided: bool = ..., same_as: _Optional[str] = ..., arrival: _Optional[int] = ..., deliver_at: _Optional[int] = ..., overtaken: bool = ..., ended_millis: _Optional[int] = ..., clock_millis: _Optional[int] = ..., result_history: _Optional[str] = ..., keeps_signal: bool = ..., input: _Optional[str] = ..., child_key: _Optional[str] = ..., argument_histories: _Optional[str] = ...) -> None: ...
 
 class Journal(_message.Message):
     __slots__ = ("task_id", "entries", "calls", "next", "caller", "rules", "code_order", "began_millis", "field_origins")
@@ -655,14 +699,16 @@ class CallReceipt(_message.Message):
     def __init__(self, id: _Optional[int] = ..., task_id: _Optional[str] = ..., lease: _Optional[int] = ..., response_millis: _Optional[int] = ..., idempotency_key: _Optional[str] = ..., traceparent: _Optional[str] = ...) -> None: ...
 
 class ReadReport(_message.Message):
-    __slots__ = ("above_entry", "protocol", "function_lease", "ordered_inbox")
+    __slots__ = ("above_entry", "protocol", "function_lease", "ordered_inbox", "inputs")
     FROM_FIELD_NUMBER: _ClassVar[int]
     ABOVE_ENTRY_FIELD_NUMBER: _ClassVar[int]
     PROTOCOL_FIELD_NUMBER: _ClassVar[int]
     FUNCTION_LEASE_FIELD_NUMBER: _ClassVar[int]
     ORDERED_INBOX_FIELD_NUMBER: _ClassVar[int]
+    INPUTS_FIELD_NUMBER: _ClassVar[int]
     above_entry: int
     protocol: int
     function_lease: int
     ordered_inbox: bool
-    def __init__(self, above_entry: _Optional[int] = ..., protocol: _Optional[int] = ..., function_lease: _Optional[int] = ..., ordered_inbox: bool = ..., **kwargs) -> None: ...
+    inputs: bool
+    def __init__(self, above_entry: _Optional[int] = ..., protocol: _Optional[int] = ..., function_lease: _Optional[int] = ..., ordered_inbox: bool = ..., inputs: bool = ..., **kwargs) -> None: ...

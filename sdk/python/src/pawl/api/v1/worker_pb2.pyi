@@ -181,7 +181,7 @@ class CompleteReport(_message.Message):
     def __init__(self, output: _Optional[str] = ...) -> None: ...
 
 class FailReport(_message.Message):
-    __slots__ = ("reason", "terminal", "output", "retry_after_millis", "code_mismatch", "unusable_result", "park")
+    __slots__ = ("reason", "terminal", "output", "retry_after_millis", "code_mismatch", "unusable_result", "park", "outdated")
     REASON_FIELD_NUMBER: _ClassVar[int]
     TERMINAL_FIELD_NUMBER: _ClassVar[int]
     OUTPUT_FIELD_NUMBER: _ClassVar[int]
@@ -189,6 +189,7 @@ class FailReport(_message.Message):
     CODE_MISMATCH_FIELD_NUMBER: _ClassVar[int]
     UNUSABLE_RESULT_FIELD_NUMBER: _ClassVar[int]
     PARK_FIELD_NUMBER: _ClassVar[int]
+    OUTDATED_FIELD_NUMBER: _ClassVar[int]
     reason: str
     terminal: bool
     output: str
@@ -196,7 +197,8 @@ class FailReport(_message.Message):
     code_mismatch: bool
     unusable_result: bool
     park: bool
-    def __init__(self, reason: _Optional[str] = ..., terminal: bool = ..., output: _Optional[str] = ..., retry_after_millis: _Optional[int] = ..., code_mismatch: bool = ..., unusable_result: bool = ..., park: bool = ...) -> None: ...
+    outdated: bool
+    def __init__(self, reason: _Optional[str] = ..., terminal: bool = ..., output: _Optional[str] = ..., retry_after_millis: _Optional[int] = ..., code_mismatch: bool = ..., unusable_result: bool = ..., park: bool = ..., outdated: bool = ...) -> None: ...
 
 class ProgressReport(_message.Message):
     __slots__ = ("output", "callback_seconds")

@@ -1,0 +1,202 @@
+package build
+
+import (
+	"slices"
+
+	"github.com/pawlhq/pawl/fsm/command"
+	"github.com/pawlhq/pawl/fsm/internal/fields"
+	"github.com/pawlhq/pawl/fsm/internal/state"
+)
+
+// The server keeps one history for each declared type. It stores only the added and removed fields, so it outlasts hundreds
+// of deployments. The workers compare data with it; see docs/internals/renamed-fields.md.
+
+const (
+	// maxHistoryBytes limits the changes of one history, because leases contain them. The oldest are merged.
+	maxHistoryBytes = 16 << 10
+	// maxCurrentPrograms limits the programs whose declaration one history keeps.
+	maxCurrentPrograms = 4
+	// maxHistories limits the histories of a namespace, and maxSignalHistories those of one function's signals, whose names may be computed.
+	maxHistories       = 20_000
+	maxSignalHistories = 64
+)
+
+// Declarer identifies the code that declares a type.
+type Declarer struct {
+	Program string
+	// Secondary means that other code receives most work, as it does beside a canary or a worker with a domain.
+	Secondary bool
+}
+
+// RecordPayloadFields adds the declarations of deployed code to their histories, and reports whether one has changed.
+// With dryRun, it changes nothing.
+func RecordPayloadFields(s *state.State, p *command.PayloadFields, by Declarer, dryRun bool) (changed bool) {
+	input, result := sitesOf(p)
+	var earlier []string // SDKs up to 0.6.0 declare only the input of a function.
+	if d, ok := s.Definitions.Get(state.DefinitionKey{Name: p.Name, Version: p.Version}); ok && p.Request == "" {
+		earlier = d.InputFields
+	}
+	changed = recordDeclaration(s, input, p.Input, earlier, by, dryRun)
+	return recordDeclaration(s, result, p.Result, nil, by, dryRun) || changed
+}
+
+// RecordSignalFields adds the declaration of a function's wait to the history of its signal.
+func RecordSignalFields(s *state.State, function, signal, declaration string) {
+	site := state.PayloadSite{Role: state.SignalPayload, Name: function, Signal: signal}
+	first, end := state.PayloadSite{Role: site.Role, Name: function}, state.PayloadSite{Role: site.Role + 1, Name: function}
+	if s.FieldHistories.Has(site) || s.FieldHistories.Rank(end)-s.FieldHistories.Rank(first) < maxSignalHistories {
+		recordDeclaration(s, site, declaration, nil, Declarer{}, false)
+	}
+}
+
+func sitesOf(p *command.PayloadFields) (input, result state.PayloadSite) {
+	switch {
+	case p.Version == 0:
+		return state.PayloadSite{Role: state.StepInput, Name: p.Name}, state.PayloadSite{Role: state.StepResult, Name: p.Name}
+	case p.Request != "":
+		name := command.Join(p.Name, ".", p.Request)
+		return state.PayloadSite{Role: state.FunctionInput, Name: name}, state.PayloadSite{Role: state.FunctionResult, Name: name}
+	}
+	return state.PayloadSite{Role: state.FunctionInput, Name: p.Name, Version: p.Version}, state.PayloadSite{Role: state.FunctionResult, Name: p.Name}
+}
+
+// recordDeclaration is RecordPayloadFields for one site. earlier has declarations that the history may lack, newest first.
+func recordDeclaration(s *state.State, site state.PayloadSite, declaration string, earlier []string, by Declarer, dryRun bool) (changed bool) {
+	old, known := s.FieldHistories.Get(site)
+	if !known && (declaration == "" || s.FieldHistories.Len() >= maxHistories) {
+		return false
+	}
+	current := withCurrent(old.Current, state.ProgramFields{Program: by.Program, Declaration: declaration}, by.Secondary)
+	isListed := slices.Contains(current, state.ProgramFields{Program: by.Program, Declaration: declaration})
+	if isListed && slices.Equal(current, old.Current) {
+		return false
+	}
+	h := old
+	paths, _ := fields.Flatten(declaration)
+	for _, other := range slices.Backward(earlier) {
+		if otherPaths, _ := fields.Flatten(other); !slices.Equal(otherPaths, paths) {
+			h.Changes = withFields(s, h.Changes, other, "")
+		}
+	}
+	if declaration != "" {
+		h.Changes = withFields(s, h.Changes, declaration, predecessorOf(old.Current, by.Program))
+	}
+	h.Current, h.Defaults = current, withDefaults(h.Defaults, declaration, site.Role)
+	changed = !slices.Equal(h.Current, old.Current) || len(h.Changes) != len(old.Changes) || len(h.Defaults) != len(old.Defaults)
+	if changed && !dryRun {
+		s.FieldHistories.Put(site, shortened(h))
+	}
+	return changed
+}
+
+func withCurrent(list []state.ProgramFields, x state.ProgramFields, secondary bool) []state.ProgramFields {
+	if slices.Contains(list, x) { // Otherwise every start of two programs would change their order.
+		return list
+	}
+	list = slices.DeleteFunc(slices.Clone(list), func(other state.ProgramFields) bool { return other.Program == x.Program })
+	position := 0
+	if secondary {
+		position = len(list)
+	}
+	list = slices.Insert(list, position, x)
+	return list[:min(len(list), maxCurrentPrograms)]
+}
+
+// predecessorOf returns the declaration that a program's new one replaces, or "".
+func predecessorOf(current []state.ProgramFields, program string) string {
+	if len(current) == 0 {
+		return ""
+	}
+	return current[max(0, slices.IndexFunc(current, func(x state.ProgramFields) bool { return x.Program == program }))].Declaration
+}
+
+// withFields appends the fields of a declaration unless the history has that set. After a rollback, the newest set is not
+// the predecessor. It then appends the predecessor again, so that every change belongs to one deployment.
+func withFields(s *state.State, changes []state.FieldChange, declaration, predecessor string) []state.FieldChange {
+	paths, _ := fields.Flatten(declaration)
+	if hasFields(changes, paths) {
+		return changes
+	}
+	if before, _ := fields.Flatten(predecessor); predecessor != "" {
+		changes = withChange(s, changes, before)
+	}
+	return withChange(s, changes, paths)
+}
+
+func withChange(s *state.State, changes []state.FieldChange, paths []string) []state.FieldChange {
+	var newest []string
+	for _, c := range changes {
+		newest = applyChange(newest, c)
+	}
+	if len(changes) > 0 && slices.Equal(newest, paths) {
+		return changes
+	}
+	return append(slices.Clip(changes), state.FieldChange{At: s.Now, Added: without(paths, newest), Removed: without(newest, paths)})
+}
+
+// hasFields reports whether one of the sets of a history equals paths.
+func hasFields(changes []state.FieldChange, paths []string) bool {
+	var set []string
+	for _, c := range changes {
+		if set = applyChange(set, c); slices.Equal(set, paths) {
+			return true
+		}
+	}
+	return false
+}
+
+func applyChange(set []string, c state.FieldChange) []string {
+	set = append(without(set, c.Removed), c.Added...)
+	slices.Sort(set)
+	return set
+}
+
+// without returns the paths that the sorted list others lacks.
+func without(paths, others []string) (rest []string) {
+	for _, path := range paths {
+		if _, found := slices.BinarySearch(others, path); !found {
+			rest = append(rest, path)
+		}
+	}
+	return rest
+}
+
+func withDefaults(known []fields.Default, declaration string, role state.PayloadRole) []fields.Default {
+	if role != state.StepInput && role != state.FunctionInput {
+		return nil
+	}
+	_, declared := fields.Flatten(declaration)
+	size := 0
+	for _, d := range known {
+		size += len(d.Path) + len(d.Value)
+	}
+	for _, d := range declared {
+		if size+len(d.Path)+len(d.Value) <= maxHistoryBytes && !slices.ContainsFunc(known, func(other fields.Default) bool { return other.Path == d.Path }) {
+			known, size = append(slices.Clip(known), d), size+len(d.Path)+len(d.Value)
+		}
+	}
+	return known
+}
+
+// shortened merges the oldest changes until the history fits maxHistoryBytes. The last two sets always remain.
+func shortened(h state.FieldHistory) state.FieldHistory {
+	for len(h.Changes) > 2 && len(appendChanges(nil, h.Changes)) > maxHistoryBytes {
+		first := state.FieldChange{At: h.Changes[1].At, Added: applyChange(h.Changes[0].Added, h.Changes[1])}
+		h.Changes = append([]state.FieldChange{first}, h.Changes[2:]...)
+	}
+	return h
+}
+
+// DropFieldHistories deletes the histories of a function or a request that has no definition left.
+func DropFieldHistories(s *state.State, name string) {
+	var sites []state.PayloadSite
+	for site := range s.FieldHistories.From(state.PayloadSite{Role: state.FunctionInput, Name: name}) {
+		if site.Name != name {
+			break
+		}
+		sites = append(sites, site)
+	}
+	for _, site := range sites {
+		s.FieldHistories.Drop(site)
+	}
+}

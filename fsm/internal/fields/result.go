@@ -1,0 +1,94 @@
+package fields
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/pawlhq/pawl/fsm/expr"
+)
+
+// Fit is the result of comparing an operator's result with the declaration of its reader.
+type Fit struct {
+	// Problem names the field that does not fit, or is empty.
+	Problem string
+	// Misread means that the code cannot get the intended value. Otherwise the result may be right, for example if the code ignores it.
+	Misread bool
+}
+
+// CheckResult returns the most serious difference between a stored result and a declaration.
+func CheckResult(result []byte, declaration string) Fit {
+	node := []byte(declaration)
+	if inner, ok := expr.Get(result, "result"); ok && expr.Count(result) == 1 && fieldOf(node, "result") == nil {
+		result = inner
+	}
+	kind := expr.KindOf(result)
+	switch name, _ := expr.Unquote(node); {
+	case slices.Contains(scalarTypes(), name) && (kind == expr.Map && expr.Count(result) > 0 || kind == expr.Array):
+		return Fit{"it is not a single value", true}
+	case expr.KindOf(node) != expr.Map || expr.Count(node) == 0 || isOpen(node):
+	case kind == expr.Null:
+		result = []byte("{}")
+	case kind != expr.Map:
+		return Fit{"it is not an object", true}
+	}
+	return check(result, node, "", 0)
+}
+
+// scalarTypes returns the names with which the SDKs declare a string, a number or a Boolean value.
+func scalarTypes() []string {
+	return []string{"str", "string", "int", "int32", "int64", "uint", "uint32", "uint64", "float", "float32", "float64", "number", "bool", "boolean"}
+}
+
+func check(value, node []byte, prefix string, depth int) (worst Fit) {
+	note := func(fit Fit) {
+		if worst.Problem == "" || fit.Misread && !worst.Misread {
+			worst = fit
+		}
+	}
+	if element, ok := expr.Index(node, 0); ok && depth < maxDepth {
+		for item := range expr.Elements(value) {
+			note(check(item, element, prefix, depth+1))
+		}
+		for _, item := range expr.Members(value) {
+			note(check(item, element, prefix, depth+1))
+		}
+	}
+	if expr.KindOf(value) != expr.Map || expr.KindOf(node) != expr.Map || isOpen(node) || depth == maxDepth {
+		return worst
+	}
+	unknown, held := "", []string{}
+	for name, member := range expr.Members(value) {
+		if child := fieldOf(node, name); child != nil {
+			held = append(held, strings.ToLower(name))
+			note(check(member, child, prefix+name+".", depth+1))
+		} else if name != "pawl.types" && unknown == "" {
+			unknown = name
+		}
+	}
+	for key := range expr.Members(node) {
+		switch {
+		case !isField(key) || slices.Contains(held, strings.ToLower(key[1:])):
+		case unknown != "":
+			note(Fit{"the code does not know the field " + prefix + unknown + ", and " + prefix + key[1:] + " is missing", key[0] == '!' || len(held) == 0})
+		case key[0] == '!':
+			note(Fit{Problem: "the field " + prefix + key[1:] + " is missing"})
+		}
+	}
+	return worst
+}
+
+// isOpen reports whether the code can also read undeclared fields.
+func isOpen(node []byte) bool {
+	_, open := expr.Get(node, "*")
+	return open
+}
+
+// fieldOf returns the declaration of a field, or nil. It ignores case, as Go's decoder does.
+func fieldOf(node []byte, name string) []byte {
+	for key, child := range expr.Members(node) {
+		if isField(key) && strings.EqualFold(key[1:], name) {
+			return child
+		}
+	}
+	return nil
+}
