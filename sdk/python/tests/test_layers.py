@@ -20,6 +20,8 @@ LAYERS = [
     "_envelope _error_report _input_schema",
     "_trigger_metadata",
     "_declared_fields",
+    "_payload_type",
+    "_field_history",
     "_replay _sealed _tools _transport _triggers",
     "_client _set_order",
     "_targets _waiting_calls",

@@ -12,7 +12,8 @@ from typing_extensions import TypedDict
 
 import pawl
 from pawl import _targets
-from pawl._declared_fields import declare_fields, input_problem
+from pawl._declared_fields import declare_fields
+from pawl._field_history import input_problem
 from pawl._payload import Signature
 from pawl.api.v1.build_pb2 import ListBuildsRequest, PromoteBuildRequest
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, TypeVar, overload
 
-from pawl._calls import _recorded, wait_call
+from pawl._calls import _recorded, wait_call, wait_fields
 from pawl._duration import Duration
 from pawl._payload import decoder_of
 from pawl._replay.future import Future, enter
@@ -99,6 +99,7 @@ def callback(
     branch, decoder = enter("pawl.callback"), decoder_of(type)
     call = wait_call(CALLBACK, "callback", timeout, deadline)
     call.decoder, call.validated = decoder, type not in (Any, object, None)
+    call.fields = wait_fields(decoder)
     if ambiguity := ambiguous_union(decoder.shape):
         call.refusal = f"the type of the callback: {ambiguity}"
     call.key = str(_recorded(CALLBACK_ID, uuid.uuid4()))

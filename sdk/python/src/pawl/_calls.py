@@ -12,7 +12,8 @@ from pawl._context import current_context, freeze_context
 from pawl._duration import Duration, to_millis
 from pawl._endpoints import Endpoint, SignalEndpoint, address
 from pawl._errors import Defect, PayloadError
-from pawl._payload import decoder_of, digest, digest_value, encode, encode_object
+from pawl._payload import Decoder, decoder_of, digest, digest_value, encode, encode_object
+from pawl._payload_type import payload_type
 from pawl._replay.branches import Branch, current_branch
 from pawl._replay.failures import Continue
 from pawl._replay.future import Future, enter, invoke, outcome, perform
@@ -50,9 +51,18 @@ def wait_call(kind: CallKind, name: str, timeout: Duration | None, deadline: dat
     return Call(kind, name, millis=millis, until=0 if deadline is None else _unix_millis(deadline))
 
 
+def wait_fields(decoder: Decoder) -> str:
+    """Returns NewCall.fields for a signal or a callback that the calling function decodes with the decoder."""
+    if (branch := current_branch.get()) is None or not branch.machine.forward_only:
+        return ""
+    declared = payload_type(decoder)
+    return declared.result if declared.paths else ""
+
+
 def _signal_call(name: str, type: Any, timeout: Duration | None, deadline: datetime | None) -> Call:
-    call = wait_call(SIGNAL, name, timeout, deadline)
-    if ambiguity := ambiguous_union(decoder_of(type).shape):  # The sender does not know the type, so it adds no tag.
+    call, decoder = wait_call(SIGNAL, name, timeout, deadline), decoder_of(type)
+    call.fields = wait_fields(decoder)
+    if ambiguity := ambiguous_union(decoder.shape):  # The sender does not know the type, so it adds no tag.
         call.refusal = f"the type of the signal {name}: {ambiguity}"
     return call
 

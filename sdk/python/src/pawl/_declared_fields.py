@@ -4,7 +4,7 @@ docs/internals/renamed-fields.md specifies the format and the comparison.
 """
 
 import json
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from functools import lru_cache
 from typing import Any, NotRequired, get_origin
 
@@ -18,6 +18,7 @@ from pawl._values.shape import Field, Member, Shape
 _MAX_BYTES = 4 << 10  # the server's limit; a larger declaration loses its deepest levels
 _MAX_DEPTH = 8
 _MAX_NODES = _MAX_BYTES // 8  # More cannot fit.
+RENAME_ADVICE = "declare both fields and use the old one if it is set, or roll back"
 _MAX_NAMES = 20  # of fields in one message
 _ANY = "*"  # the declaration of code whose fields are unknown, and the key of an object that accepts any field
 _EXTRA = "extra"  # the value of that key if the object only keeps other fields, and has no validator that converts them
@@ -36,14 +37,16 @@ def declare_fields(shape: Shape) -> str:
     return ""
 
 
-def input_problem(signature: Signature, text: str, origins: str, forward_only: bool) -> str:
-    """Explains why an input was written for other parameters, or returns the empty string."""
+def origins_problem(signature: Signature, text: str, origins: str, forward_only: bool, finds_renames: bool) -> str:
+    """Explains why an input does not fit the code that may have written it, or returns the empty string."""
     if not (earlier := _other_origins(signature.input.shape, origins, "input")):
         return ""
     members = split_object(text or "{}")
     text = join_object({name: value for name, value in members.items() if name not in METADATA_NAMES})
     data, shape = signature.input.parse(text, strict=True), signature.input.shape
     changes = _Changes(data, shape, earlier, forward_only)
+    if not finds_renames:
+        changes.unknown.clear()
     if not changes.unknown and not changes.incompatible:
         return ""
     current = None if forward_only else json.loads(origins).get("current")
@@ -51,8 +54,7 @@ def input_problem(signature: Signature, text: str, origins: str, forward_only: b
     if error is not None and current:  # Earlier deployments do not explain why a new input is invalid.
         changes = _Changes(data, shape, current)
     if changes.unknown:
-        advice = "declare both fields and use the old one if it is set, or roll back"
-        return f"the input was written for other code: {changes.names()}; {advice}"
+        return f"the input was written for other code: {changes.names()}; {RENAME_ADVICE}"
     if error is not None and changes.incompatible:
         return f"the input was written for other code: {error}; accept the old input, or roll back"
     return ""
@@ -139,8 +141,7 @@ class _Changes:
         self._visit(data, json.loads(declare_fields(shape)), origins, "")
 
     def names(self) -> str:
-        unknown, missing = (", ".join(sorted(names)[:_MAX_NAMES]) for names in (self.unknown, self.missing))
-        return f"this code does not know the field {unknown}, and {missing} is missing"
+        return describe_rename(self.unknown, self.missing)
 
     def _visit(self, data: Any, declared: Any, origins: Sequence[Any], path: str) -> None:
         if isinstance(declared, dict) and isinstance(data, dict):
@@ -158,8 +159,8 @@ class _Changes:
             if key[0] == "!" and any(o == _ANY or (isinstance(o, dict) and key not in o) for o in origins):
                 self.incompatible = True
         for name, item in data.items():
-            nested = [origin if origin == _ANY else _field_of(origin, name) for origin in origins]
-            if (child := _field_of(declared, name)) is not None:
+            nested = [origin if origin == _ANY else field_of(origin, name) for origin in origins]
+            if (child := field_of(declared, name)) is not None:
                 self._visit(item, child, nested, f"{path}{name}.")
                 continue
             index = next((i for i, origin in enumerate(nested) if origin is not None), None)
@@ -169,14 +170,22 @@ class _Changes:
             writers = [origin for origin, field in zip(origins, nested, strict=True) if field is not None]
             for other in (key[1:] for key in absent):
                 if self._forward_only:
-                    renamed = any(_field_of(origin, other) is None for origin in writers)
+                    renamed = any(field_of(origin, other) is None for origin in writers)
                 else:  # The deployment that has removed the field must also have added the other one.
-                    added = index == 0 or _field_of(origins[index - 1], other) is not None
-                    renamed = added and _field_of(origins[index], other) is None
+                    added = index == 0 or field_of(origins[index - 1], other) is not None
+                    renamed = added and field_of(origins[index], other) is None
                 if renamed:
                     self.unknown.add(path + name)
                     self.missing.add(path + other)
 
 
-def _field_of(declaration: Any, name: str) -> Any:
+def list_names(names: Iterable[str]) -> str:
+    return ", ".join(sorted(names)[:_MAX_NAMES])
+
+
+def describe_rename(unknown: Iterable[str], missing: Iterable[str]) -> str:
+    return f"this code does not know the field {list_names(unknown)}, and {list_names(missing)} is missing"
+
+
+def field_of(declaration: Any, name: str) -> Any:
     return declaration.get(f"?{name}", declaration.get(f"!{name}")) if isinstance(declaration, dict) else None

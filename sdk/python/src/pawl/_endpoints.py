@@ -7,8 +7,9 @@ from typing import Any, ParamSpec, TypeVar
 from pawl._envelope import decode_unwrapped, join_object, remove_member, split_object, unwrap
 from pawl._errors import PayloadError
 from pawl._payload import Decoder, encode, encode_object, to_json
+from pawl._replay.branches import Branch
 from pawl._replay.entity_state import ENTITY_KEY
-from pawl._replay.records import SEND
+from pawl._replay.records import SEND, Call
 from pawl._targets import Target, find_function
 from pawl._values.tags import TAGS_KEY
 from pawl.api.v1.execution_pb2 import StartExecutionRequest
@@ -35,7 +36,7 @@ class Endpoint(Target[P, T]):
 class MethodEndpoint(Endpoint[..., Any]):
     def __init__(self, method: Target[..., Any], key: str) -> None:
         self.name, self.version, self._method, self._scope = method.name, method.version, method, key
-        self._forward_only = method._forward_only
+        self._forward_only, self._foreign = method._forward_only, method._foreign
 
     @property
     def _result(self) -> Decoder:
@@ -53,6 +54,9 @@ class MethodEndpoint(Endpoint[..., Any]):
 
     def _decode_input(self, text: str) -> None:
         self._method._decode_input(remove_member(text, ENTITY_KEY)[0])
+
+    def _with_defaults(self, value: Any) -> Any:
+        return self._method._with_defaults(value["arguments"])
 
     def _scheduled_input(self, input: Any) -> Any:
         return {**json.loads(encode_object(input)), ENTITY_KEY: self._scope}
@@ -108,6 +112,16 @@ class RequestEndpoint(Endpoint[..., Any]):
             function._decode_input(members["start"])
         if members.get("payload", "null") != "null":
             decode_unwrapped(self._payload, members["payload"], members.get(TAGS_KEY, ""))
+
+    def _with_defaults(self, value: Any) -> Any:
+        if isinstance(self._start, Mapping) and (function := find_function(self._function)) is not None:
+            return {**value, "start": function._with_defaults(self._start)}
+        return value
+
+    def _new_call(self, branch: Branch, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Call:
+        call = super()._new_call(branch, args, kwargs)
+        call.foreign = branch.machine.forward_only and find_function(self._function) is None
+        return call
 
     def _scheduled_input(self, input: Any) -> Any:
         return json.loads(self._encode(self._input((input,), {}), in_function=False))

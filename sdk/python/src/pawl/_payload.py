@@ -221,7 +221,7 @@ def _mismatch(error: ValidationError, name: str) -> PayloadError:
 class Decoder:
     """Decodes payloads into one type, and encodes values so that they are decoded unchanged."""
 
-    __slots__ = ("_adapter", "_has_decimals", "_is_plain", "_validate", "shape")
+    __slots__ = ("_adapter", "_has_decimals", "_is_plain", "_validate", "defaults", "shape")
 
     def __init__(self, annotation: Any) -> None:
         self._adapter: TypeAdapter[Any] | None = None
@@ -232,6 +232,7 @@ class Decoder:
             self._adapter = TypeAdapter(annotation)
             self._validate = self._adapter.validator.validate_json
         self.shape = shape_of(annotation)
+        self.defaults: dict[str, Any] = {}  # of the parameters, if the type describes a signature
         self._is_plain = self.shape.is_plain
         self._has_decimals = any(m.cls is Decimal for shape in self.shape.reachable for m in shape.members)
 
@@ -420,8 +421,9 @@ class Signature:
         try:
             hints = typing.get_type_hints(body, include_extras=True)
             self.result = decoder_of(hints.get("return", Any))
-            optional = any(p.default is not p.empty for p in self._signature.parameters.values())
-            self.input = _Arguments(self._describe(hints), optional)
+            defaults = {p.name: p.default for p in self._signature.parameters.values() if p.default is not p.empty}
+            self.input = _Arguments(self._describe(hints), bool(defaults))
+            self.input.defaults = defaults
         except (NameError, PydanticUserError) as error:
             problem = str(error).split(". ")[0]
             raise TypeError(f"{name}: its annotations must be JSON types that its module defines: {problem}") from None

@@ -20,7 +20,7 @@ from pawl._replay.branches import Branch, current_branch
 from pawl._replay.future import Future, enter, outcome, perform, wait_or_drop
 from pawl._replay.records import CHILD, REQUEST, Record
 from pawl._replay.results import reply_call
-from pawl._targets import declare_remote, declared_requests, request_tools
+from pawl._targets import declare_remote, declared_requests, request_tools, request_types
 from pawl._tools import check_tool_option, request_tool
 
 T = TypeVar("T")
@@ -226,6 +226,8 @@ def request(
         raise TypeError(f"{origin}: {error}") from None
     if declared_requests.setdefault(function, {}).setdefault(name, starts) != starts:
         raise ValueError(f"{origin}: {function}.{name} is also declared with starts={not starts}; keep one declaration")
+    if type is not Any or returns is not ... or (function, name) not in request_types:  # A sender may omit both.
+        request_types[function, name] = declaration._payload, declaration._reply
     if tool:  # A sender in the same process may declare the request again without this option.
         request_tools[function, name] = offered
     declare_remote(CHILD, f"{function}.{name}")

@@ -33,6 +33,7 @@ from pawl._errors import PayloadError, Terminal
 from pawl._input_schema import input_schema
 from pawl._origin import Origin, is_defined_in_class, mark_coroutine_function, receiver_of
 from pawl._payload import Decoder, LossyValue, Signature, decoder_of, digest, digest_value, message_of
+from pawl._replay.arguments import Parameters
 from pawl._replay.branches import Branch, current_branch
 from pawl._replay.foreign_threads import refuse_foreign_thread
 from pawl._replay.future import enter, invoke, perform
@@ -79,6 +80,7 @@ _declared: dict[tuple[str, str, str], Step[..., Any, Any] | Function[..., Any, A
 _remotes: set[tuple[int, str]] = set()  # the kinds and names of all remote targets
 declared_requests: dict[str, dict[str, bool]] = {}  # the option starts, by function name and request name
 request_tools: dict[tuple[str, str], ToolDeclaration] = {}  # by function name and request name
+request_types: dict[tuple[str, str], tuple[Decoder, Decoder]] = {}  # the payload and the reply, by the same key
 declared_entities: dict[type, dict[str, Function[..., Any, Any]]] = {}  # the methods of each class, by name
 compensated_steps: dict[str, dict[str, Step[..., Any, Any]]] = {}  # by the compensation's name and the step's name
 # Each callback declares the steps for the tools that an agent has gained since its creation.
@@ -101,6 +103,7 @@ class Target(Startable[P, T]):
     _strict_call: bool | None = None
     _raise_errors = False
     _forward_only = False
+    _foreign = False  # Another program declares the result.
     _undo: Target[..., Any] | None = None
     _client_options: tuple[str, ...] = ()  # the options that are set, but are invalid for a call in a function
 
@@ -319,7 +322,9 @@ class Target(Startable[P, T]):
         if self._kind == CHILD and branch.machine.forward_only and (problem := self._input_problem(text)):
             refusal = refusal or f"arguments of {self.name}: {problem}"
         call = Call(self._kind, self.name, text, digest_value(value, text), self.was, self.version)
-        call.refusal = refusal
+        call.refusal, call.foreign = refusal, self._foreign
+        if branch.machine.matcher.loaded and branch.machine.forward_only:
+            call.compares_input, call.arguments = True, self._with_defaults(value)
         if self._raise_errors and (invocation := current_invocation.get()) is not None:
             call.raise_errors = invocation.code.forward_only
         if (options := self._options) is not None:
@@ -329,6 +334,10 @@ class Target(Startable[P, T]):
             if call.key and self._kind not in KEYED:
                 call.digest = digest(f"{call.digest}\n{call.key}")
         return call
+
+    def _with_defaults(self, value: Any) -> Any:
+        """Returns a result of _input in the structure of its JSON, with the defaults of any parameters."""
+        return value
 
     def _refusal(self) -> str:
         """Returns the reason why a function must not make a new call, or the empty string."""
@@ -402,6 +411,10 @@ class _Declaration(Target[P, T]):
 
     def _decode_input(self, text: str) -> None:
         self._signature.arguments(text)
+
+    def _with_defaults(self, value: Any) -> Any:
+        defaults = self._signature.input.defaults
+        return Parameters(value, defaults) if defaults else value
 
     def _refusal(self) -> str:
         lost = lost_field(self._result.shape)
@@ -663,6 +676,8 @@ class Function(_Declaration[P, T], Generic[P, R, T]):
 
 class Remote(Target[..., T]):
     """A target that another program serves. It takes keyword arguments, or one positional value."""
+
+    _foreign = True
 
     def __init__(self, kind: CallKind, name: str, returns: Any, version: int = 0, wraps: bool = True) -> None:
         self._kind, self.name, self._returns, self.version, self._wraps = kind, name, returns, version, wraps

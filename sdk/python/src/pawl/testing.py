@@ -515,6 +515,7 @@ class Sandbox:
 
         options.keep_time, options.check_replay, options.reuse_closures = 0, self._replay, False
         options.eager_replay |= self._replay
+        options.reads_inputs = True
         options.on_stall, options.intercept = on_stall, self._intercept
         options.intercept_function = self._intercept_function
         options.crashes_after, options.on_crash = self._crashes_after, self._on_crash

@@ -25,7 +25,7 @@ from pawl._client.records import (
     task_status_name,
     time_of,
 )
-from pawl._client.repairs import Repair, resolve_request, retry_request, send_repair
+from pawl._client.repairs import Repair, log_resolution, resolve_request, retry_request, send_repair
 from pawl._client.waiter import Waiter
 from pawl._duration import Duration
 from pawl._effects import remaining_effects
@@ -33,7 +33,6 @@ from pawl._errors import ExecutionFailed, PayloadError, cluster_error
 from pawl._payload import Decoder, decoder_of, encode, encode_object, encode_signal, error_details
 from pawl._plans import RepairPlan
 from pawl._threads import log, run_to_end
-from pawl._transport.namespace import with_namespace_flag
 from pawl.api.v1 import execution_pb2 as pb
 from pawl.api.v1.stream_pb2 import StreamExecutionRequest
 from pawl.api.v1.task_pb2 import UpdateTaskRequest
@@ -411,8 +410,7 @@ class AsyncExecution(Generic[T]):
         request = resolve_request(result, error, **flags)
         request.execution_id, request.call, request.reason = self.id, call, reason
         await self._link.require("forward_only")
-        if warning := (await self._write(request)).warning:
-            log.warning("execution %s: %s", self.id, with_namespace_flag(warning, self._link.settings.namespace))
+        log_resolution(self.id, await self._write(request), self._link.settings.namespace)
 
     async def plan_retry(
         self,

@@ -211,6 +211,8 @@ class Remedy:
         error: The type, message and stack of the last error, if there is one.
         call_id: The argument for `Execution.resolve`. Unlike a reference name, it never selects the call of a later
             round. It equals `call` if the server is too old to report it.
+        result_shape: The result that the code expects, as text for a person. It is empty if the type is unknown, or
+            if actions lacks "result".
     """
 
     execution_id: str
@@ -221,13 +223,24 @@ class Remedy:
     idempotency_key: str
     error: dict[str, Any] = field(hash=False)
     call_id: str = field(default="", compare=False)
+    result_shape: str = field(default="", compare=False)
 
     @classmethod
     def _of(cls, r: execution_pb2.Remedy) -> Self:
         names = {number: name.lower() for name, number in execution_pb2.ResolveCallRequest.Action.items()}
         actions = tuple(names[action] for action in r.actions if action in names)
         error = object_of(r.error)
-        return cls(r.execution_id, r.call, r.name, r.retry, actions, r.idempotency_key, error, r.call_id or r.call)
+        return cls(
+            r.execution_id,
+            r.call,
+            r.name,
+            r.retry,
+            actions,
+            r.idempotency_key,
+            error,
+            r.call_id or r.call,
+            r.result_shape,
+        )
 
 
 @dataclass(frozen=True)

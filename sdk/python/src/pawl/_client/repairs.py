@@ -6,6 +6,7 @@ from typing import Any
 from pawl._client.link import Link
 from pawl._payload import encode_signal
 from pawl._threads import log
+from pawl._transport.namespace import with_namespace_flag
 from pawl.api.v1 import execution_pb2 as pb
 from pawl.api.v1.task_pb2 import ResolveParkedRequest
 
@@ -34,6 +35,16 @@ def resolve_request(result: Any, error: str | None, **flags: bool) -> pb.Resolve
         )
     text = "" if result is ... else encode_signal(result)
     return pb.ResolveCallRequest(action=selected[0].upper(), result=text, error=error)
+
+
+def log_resolution(execution_id: str, response: pb.ResolveCallResponse, namespace: str) -> None:
+    """Logs the warnings of an accepted resolution."""
+    if response.warning:
+        log.warning("execution %s: %s", execution_id, with_namespace_flag(response.warning, namespace))
+    if response.result_problem:
+        log.warning(
+            "execution %s: resolved a call with an incomplete result: %s", execution_id, response.result_problem
+        )
 
 
 async def send_repair(link: Link, request: Repair) -> Any:

@@ -16,7 +16,8 @@ from pawl.api.v1.call_pb2 import BranchLevel
 from pawl.api.v1.function_pb2 import CallKind, RecordedCall
 
 _FORMAT, _FORMAT_VERSION = "pawl.recording", 2
-_COPIED_FIELDS = [f for f in RecordedCall.DESCRIPTOR.fields if f.name not in ("kind", "digest", "output", "branch")]
+_CONVERTED_FIELDS = ("kind", "digest", "input", "output", "branch")
+_COPIED_FIELDS = [field for field in RecordedCall.DESCRIPTOR.fields if field.name not in _CONVERTED_FIELDS]
 _MAX_QUOTED = 80  # characters of a value in a difference
 _MISSING = object()
 
@@ -97,6 +98,8 @@ def _payload(owner: dict[str, Any], member: str) -> str:
 def _recorded_call(data: dict[str, Any]) -> RecordedCall:
     fields = {field.name: data[field.json_name] for field in _COPIED_FIELDS if field.json_name in data}
     fields.update(kind=CallKind.Value(f"CALL_KIND_{data['kind']}"), output=_payload(data, "output"))
+    if "digest" in data:  # Otherwise the input is masked.
+        fields.update(input=_payload(data, "input"), child_key=data.get("key", ""))
     names = {field.json_name: field.name for field in BranchLevel.DESCRIPTOR.fields}
     fields["branch"] = [{names[key]: level[key] for key in level if key in names} for level in data.get("branch", ())]
     # A masked call gets a unique digest, which the matcher gives to the call with the same input.

@@ -3,6 +3,7 @@
 from collections import deque
 from collections.abc import Collection, Hashable, Iterable
 
+from pawl._replay.arguments import changed_field
 from pawl._replay.reach import TIERS, Reach
 from pawl._replay.records import (
     INBOX_WAITS,
@@ -100,11 +101,12 @@ class ExactIndex:
         unkeyed = older(unkeyed, self._within_reach(call, ("", call.digest)))
         if (record := older(keyed, unkeyed)) is None and (changed := _find(self._by_key, call, call.key)):
             if changed.held and not changed.after_failure:
-                raise Stall(changed_retry(changed))
+                raise Stall(changed_retry(changed) + changed_field(call, changed))
             if not changed.after_failure:
                 raise Stall(
                     f"the function calls {call.name} with the key of the recorded call {changed.ref}, but with other "
-                    "arguments; restore the arguments, or use another key for different work"
+                    f"arguments; restore the arguments, or use another key for different work"
+                    + changed_field(call, changed)
                 )
             call.may_repeat = changed.ref
         return record

@@ -6,13 +6,15 @@ from collections.abc import Coroutine, Generator
 from typing import Any, Generic, TypeVar
 
 from pawl._errors import BadSignal, Dropped, PayloadError
-from pawl._payload import Decoder, decoder_of
+from pawl._payload import Decoder, decoder_of, shorten
 from pawl._replay.branches import Branch, current_branch
 from pawl._replay.defaults import decode_result
 from pawl._replay.invocation import current_invocation
 from pawl._replay.records import CANCELED, COMPLETED, SIGNAL, Call, Promise
 from pawl._replay.results import call_error
+from pawl._replay.validation import renamed_output
 from pawl._threads import run_to_end
+from pawl.api.v1.function_pb2 import CallNote
 
 T_co = TypeVar("T_co", covariant=True)
 
@@ -111,14 +113,24 @@ def outcome(branch: Branch, promise: Promise, decoder: Decoder | None) -> Any:
     if record.outcome == CANCELED and branch.must_stop():
         branch.quit()
     if record.outcome != COMPLETED:
+        if record.keeps_signal:
+            branch.machine.kept_timeouts[record] = branch
         branch.receive(failure := branch.machine.observe(call_error(record)))
         raise failure
+    if record.result_history:
+        owns = promise.call is None or not promise.call.foreign
+        if problem := renamed_output(record, decoder, owns):
+            branch.machine.abort(branch, problem, mismatch=True)
     try:
         return decode_result(branch, record, decoder)
     except PayloadError as error:
         if record.kind == SIGNAL:
             bad = BadSignal(record.name, decoder_of(Any).decode(record.output), str(error))
             bad._ref = record.ref
+            if branch.machine.forward_only and not record.listed_as_bad:
+                record.listed_as_bad = True
+                note = CallNote(ref=record.ref, kind=CallNote.ACCEPTED, reason=shorten(str(error)))
+                branch.machine.outbox.append(note)
             raise bad from None
         branch.machine.abort(
             branch, f"the recorded result of {record.ref} does not fit its type: {error}", mismatch=True

@@ -10,9 +10,9 @@ from dataclasses import dataclass
 from typing import Any, NoReturn
 
 from pawl._context import NO_CONTEXT, current_context
-from pawl._declared_fields import input_problem
 from pawl._error_report import error_output, error_reason
 from pawl._errors import BadSignal, CallError, Canceled, PayloadError, Terminal
+from pawl._field_history import input_problem
 from pawl._payload import Signature, encode, explain, shorten
 from pawl._replay.arrivals import Arrivals
 from pawl._replay.branches import Branch, CodeSampler, Stop
@@ -239,7 +239,9 @@ class Invocation:
             if not isinstance(cause, CallError):  # A call in a finally block may fail after continue_with.
                 self._refuse_caught_continue(branch)
             if isinstance(cause, BadSignal) and not cleanup:
-                self._reject(branch, cause)
+                self._reject(branch, cause._ref, str(cause), f"the function rejects the {cause}")
+            if isinstance(cause, CallError) and not cleanup:
+                self._reject_kept_timeout(branch, cause.ref)
         if cause is None or isinstance(cause, Canceled):
             await settle(branch)
             return Ending("canceled")
@@ -277,11 +279,20 @@ class Invocation:
             if record.outcome not in (COMPLETED, CANCELED) and not _is_given_up(promise):
                 yield record.ref
 
-    def _reject(self, branch: Branch, error: BadSignal) -> NoReturn:
-        note = CallNote(ref=error._ref, kind=CallNote.REJECTED_SIGNAL, reason=shorten(str(error)))
-        self.machine.outbox.append(note)
+    def _reject_kept_timeout(self, branch: Branch, ref: str) -> None:
+        """Hands the function back instead of failing it, if the wait that has timed out keeps an unreadable signal."""
+        if all(record.ref != ref for record in self.machine.kept_timeouts):
+            return
+        reason = "its timeout would fail the function"
+        if self.machine.matcher.past():
+            problem = f"the recorded signal {ref} was accepted by an earlier run, but no longer fits its type: {reason}"
+            self.machine.abort(branch, problem, mismatch=True)
+        self._reject(branch, ref, reason, f"the function rejects the signal {ref}: {reason}")
+
+    def _reject(self, branch: Branch, ref: str, reason: str, fault: str) -> NoReturn:
+        self.machine.outbox.append(CallNote(ref=ref, kind=CallNote.REJECTED_SIGNAL, reason=shorten(reason)))
         self.machine.replay_again = True
-        self.machine.abort(branch, f"the function rejects the {error}")
+        self.machine.abort(branch, fault)
 
 
 def _is_given_up(promise: Promise) -> bool:

@@ -96,6 +96,7 @@ class Machine:
         "horizon",
         "input",
         "journal",
+        "kept_timeouts",
         "matcher",
         "mismatch",
         "on_idle",
@@ -164,6 +165,7 @@ class Machine:
         self.clock = 0.0  # the seconds that have passed on timers
         self.delivered_id = 0  # the highest id of a delivered result
         self.unread: dict[Record, Promise] = {}  # effects that have ended, and whose result no code has read
+        self.kept_timeouts: dict[Record, Branch] = {}  # the reader of each timeout that has keeps_signal
         self.abandoned = AbandonedWaits()
         self.horizon = 0  # the highest entry that the last run could deliver
         self.turns = 0  # counts waits, so that the driver can detect a blocked branch
@@ -337,6 +339,8 @@ class Machine:
         if self.stopping:
             branch.quit()
         self._adopt(branch, promise)
+        if self.kept_timeouts and (call.kind in EFFECTS or call.kind == COMPENSATION):
+            self._accept_timeouts(branch)
         if call.kind != STEP and call.queued and not instant and self.forward_only:  # A stack walk would slow steps.
             call.location = calling_line()
         if instant:
@@ -352,6 +356,13 @@ class Machine:
         if self.matcher.observer is not None:
             self.matcher.observer.observe(branch, call, promise)
         return promise
+
+    def _accept_timeouts(self, branch: Branch) -> None:
+        """Makes the timeouts final to which an effect of the branch may be a response."""
+        for record, reader in list(self.kept_timeouts.items()):
+            if reader is branch or reader not in self.branches:
+                record.keeps_signal = False
+                del self.kept_timeouts[record]
 
     def _bind_work(self, call: Call) -> Promise:
         """Binds a step, a task or a child, and relates it to the earlier calls of this run."""
@@ -750,7 +761,8 @@ class Machine:
                 return True
             if record.unvalidated and not record.dropped:
                 assert record.future and record.future.call and record.future.call.decoder
-                self.runnable.append(Validation(self.journal, self.outbox, self.arrivals, record.future.call.decoder))
+                decoder = record.future.call.decoder
+                self.runnable.append(Validation(self.journal, self.outbox, self.arrivals, decoder, self.stall))
                 return True
             heappop(results)
             if self.arrivals.used and not record.dropped:

@@ -7,6 +7,7 @@ from collections.abc import Callable, Collection, Iterable
 
 from pawl._context import inside_function_tool
 from pawl._payload import MASKED_VALUE
+from pawl._replay.arguments import changed_field, match_by_defaults
 from pawl._replay.exact import ExactIndex
 from pawl._replay.journal import Journal
 from pawl._replay.order import Order
@@ -99,6 +100,8 @@ class _Group:
 
 class Matcher:
     exact_state = False  # A warning about the state of an entity is a stall.
+    has_inputs = True  # The records were read with their arguments.
+    needs_inputs = False  # The run has stopped, because it must be repeated with those arguments.
 
     def __init__(self, declares: Declares, dropped: Collection[str], has_records: bool = True) -> None:
         """Without records, the matcher only names new calls, and does not create the indexes of a replay."""
@@ -234,6 +237,17 @@ class Matcher:
             self._uncalled = [record for record in self._uncalled if record.future is None]
         return self._uncalled
 
+    def skipped_effect(self) -> str:
+        """Describes a recorded strict call that a complete replay has not made, or returns the empty string."""
+        for record in self.loaded:
+            unused = record.future is None and record.outcome != DROPPED and not record.after_failure
+            if unused and record.strict and record.name not in self._dropped:
+                return (
+                    f"the function no longer makes the recorded call {record.ref}, so its next new call stalls; "
+                    "guard the change with pawl.since"
+                )
+        return ""
+
     def _group_of(self, record: Record) -> _Group:
         return self._groups[record.name, record.kind, record.compensation]
 
@@ -244,6 +258,31 @@ class Matcher:
         """
         if not self.loaded:
             return None
+        if not call.compares_input or (equal := self._equal_by_defaults(call)) is None:
+            return self._match_digest(call)
+        digest, call.digest = call.digest, equal.digest  # The indexes have the recorded digest.
+        try:
+            record = self._match_digest(call)
+        finally:
+            call.digest = digest
+        if record is not None and record.digest == equal.digest:
+            record.digest = digest  # Later checks treat the record as equal.
+        return record
+
+    def _equal_by_defaults(self, call: Call) -> Record | None:
+        """Returns the oldest record that equals the call, if it has another digest because it lacks optional fields."""
+        found = None
+        for name in (call.name, *call.was):
+            group = self._groups.get((name, call.kind, False))
+            if group is None or (oldest := first_unused(group.records)) is None:
+                continue
+            if oldest.digest != call.digest and not self.has_inputs:
+                self.needs_inputs = True
+                raise Stall("the function must be replayed with the recorded arguments")
+            found = older(found, oldest if oldest.digest == call.digest else match_by_defaults(group.records, call))
+        return None if found is None or found.digest == call.digest else found
+
+    def _match_digest(self, call: Call) -> Record | None:
         if call.kind == REPLY:
             self.replies.use(call)
         elif call.kind == CALLBACK:
@@ -374,12 +413,12 @@ class Matcher:
         # A tool's arguments come from a recorded model response, which pawl.check reads with masked values.
         masked = MASKED_VALUE in call.input and _TOOL_STEP.fullmatch(call.name)
         if call.strict and record.held and not masked:
-            raise Stall(changed_retry(record))
+            raise Stall(changed_retry(record) + changed_field(call, record))
         if call.strict and not masked:
             noun = "child" if _class_of(call.kind) == CHILD else "step"
             raise Stall(
                 f"the function passes other arguments to the strict {noun} {call.name} than the recorded call "
-                f"{record.ref} has; restore them, or guard the change with pawl.since"
+                f"{record.ref} has; restore them, or guard the change with pawl.since{changed_field(call, record)}"
             )
         group = self._group_of(record)
         if (unused := first_unused(group.records)) is not None:

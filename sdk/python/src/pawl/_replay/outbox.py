@@ -126,6 +126,8 @@ def _add(report: AdvanceReport, call: Call) -> None:
         message.raise_errors = True
     if call.location:
         message.location = call.location
+    if call.fields:
+        message.fields = call.fields
     if call.repeats or call.conflict:
         message.repeats, message.conflict = call.repeats, call.conflict
     if call.may_repeat:

@@ -117,6 +117,10 @@ class Call:
     ref_tag: str = ""  # ends the reference name of a new call; matching ignores it
     raise_errors: bool = False
     location: str = ""  # the application's source line
+    fields: str = ""  # the declaration of the type of a signal or a callback
+    foreign: bool = False  # Another program declares the result, so the caller's type may be a partial model.
+    compares_input: bool = False  # A record may lack the fields that hold their defaults in arguments.
+    arguments: Any = None  # the value that input encodes, if compares_input is set
 
     @property
     def address(self) -> Address:
@@ -169,6 +173,12 @@ class Record:
     deliver_at: int = 0
     overtaken: bool = False
     order_fixed: bool = False  # A wait has returned the result without yielding, so it must not be reordered.
+    result_history: str = ""
+    keeps_signal: bool = False  # The wait has timed out with an unreadable signal, and no effect has followed.
+    listed_as_bad: bool = False  # This run has reported that the signal does not fit its type.
+    input: str = ""  # empty unless the read has asked for inputs
+    parsed_input: Any = None
+    child_key: str = ""
 
     @classmethod
     def load(cls, call: pb.RecordedCall) -> Record:
@@ -176,6 +186,8 @@ class Record:
         record.take_result(call)
         record.compensated_by, record.changed_arguments = call.compensated_by, call.changed_arguments
         record.strict, record.retried = call.strict, call.retried
+        if text := call.input:
+            record.input, record.child_key = text, call.child_key
         if record.kind in KEYED:
             record.key = call.key
         if call.after_failure:
@@ -194,8 +206,9 @@ class Record:
         self.arrival, self.deliver_at = call.arrival, call.deliver_at
         if self.outcome != COMPLETED:
             self.unknown_outcome, self.refused = call.unknown_outcome, call.refused
+            self.keeps_signal = call.keeps_signal
         else:
-            self.same_as = call.same_as
+            self.same_as, self.result_history = call.same_as, call.result_history
         if self.kind in MESSAGE_WAITS or self.kind == REPLY:
             self.request, self.unvalidated = call.request, call.unvalidated and call.outcome == COMPLETED
             self.overtaken = call.overtaken

@@ -3,13 +3,13 @@
 import contextlib
 import re
 import threading
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
 from pawl._client.client import Client, default_client
 from pawl._context import freeze_context
-from pawl._declared_fields import input_problem
-from pawl._errors import NotFound
+from pawl._errors import ClusterError, NotFound, PermissionDenied
+from pawl._field_history import input_problem
 from pawl._payload import MASKED_VALUE, message_of, to_json
 from pawl._replay.concurrent_waits import follows_code_order
 from pawl._replay.entity_state import ENTITY_RECORD, split_key
@@ -26,9 +26,11 @@ from pawl._threads import log
 from pawl._transport.namespace import with_namespace_flag
 from pawl._trigger_metadata import select_input
 from pawl._worker.check_entities import check_states, opts_in, registered_entities
+from pawl._worker.job import StepCode
 from pawl._worker.registration import Declaration, collect, expand
+from pawl._worker.stored_arguments import stored_argument_problem
 from pawl.api.v1.execution_pb2 import GetExecutionRequest
-from pawl.api.v1.function_pb2 import FunctionRules, ListCallsRequest
+from pawl.api.v1.function_pb2 import FunctionRules, ListCallsRequest, ListRemovedFunctionsRequest
 
 _REJECTED_TOOL_CALL = re.compile(r"the agent now rejects the tool call ([^#,]+)")
 _STAYS_CLASSIC = "the code is forward-only, but the execution keeps its classic rules, so a failing step still ends it"
@@ -62,7 +64,7 @@ def check(*declarations: Declaration | type, query: str = "", client: Client | N
 
     It runs no step and changes nothing, so CI can call it before a deployment. It also logs a warning for each
     function that needs the option `rules`, `strict` or `message_order`, and for each replayed line that reads the
-    system clock.
+    system clock. Without declarations, it also reports the open executions of deleted forward-only functions.
 
     For each entity type, it reads up to 10,000 stored states, and the open calls of methods that are not declared.
     A problem that a working deployment can have is a warning, unless the entity is strict or has a state version.
@@ -84,14 +86,17 @@ def check(*declarations: Declaration | type, query: str = "", client: Client | N
     guard_strict_functions(functions.values())
     functions = Samplers(TEST_EVENTS, replays=True).attach(functions)
     client, findings = client or default_client(), []
-    for name in sorted({code.name for code in functions.values()}):
+    names = {code.name for code in functions.values()}
+    removed = set() if declarations else _removed_functions(client, names, steps)
+    known_names = declares(steps, functions.values())
+    for name in sorted(names | removed):
         warnings: dict[str, str] = {}  # the first for each option
         for found in client.search(_open_executions(name, query)):
             stalls, reason = True, f"version {found.version} of the function is not declared"
             if code := functions.get(f"{name}.v{found.version}"):
                 reason = ""
                 with contextlib.suppress(NotFound):  # The execution may have been deleted since the search.
-                    stalls, reason = _replay(client, code, found.id, declares(steps, functions.values()), warnings)
+                    stalls, reason = _replay(client, code, found.id, known_names, steps, warnings)
             if reason:
                 reason = with_namespace_flag(reason, client._link.settings.namespace)
                 findings.append(Finding(found.id, name, stalls, reason))
@@ -99,7 +104,18 @@ def check(*declarations: Declaration | type, query: str = "", client: Client | N
                 findings.append(Finding(found.id, name, False, _STAYS_CLASSIC if code.forward_only else _STAYS_FORWARD))
         for warning in warnings.values():
             log.warning("%s", warning)
-    return [*findings, *_check_entities(client, list(functions.values()), query)]
+    return [*findings, *_check_entities(client, list(functions.values()), removed, query)]
+
+
+def _removed_functions(client: Client, functions: Iterable[str], steps: Iterable[str]) -> set[str]:
+    """Returns the forward-only functions that only the deployed version of the program serves."""
+    try:
+        return set(client.call(ListRemovedFunctionsRequest(functions=functions, steps=steps)).functions)
+    except ClusterError as error:
+        if error.code not in ("unimplemented", "malformed") and not isinstance(error, PermissionDenied):
+            raise
+        log.warning("check cannot look for deleted functions: %s", error)
+        return set()
 
 
 def _open_executions(name: str, query: str) -> str:
@@ -107,12 +123,12 @@ def _open_executions(name: str, query: str) -> str:
     return f"{conditions} AND ({query})" if query else conditions
 
 
-def _check_entities(client: Client, functions: list[Code], query: str) -> Iterator[Finding]:
-    declared = {code.name for code in functions}
+def _check_entities(client: Client, functions: list[Code], removed: set[str], query: str) -> Iterator[Finding]:
+    checked = {code.name for code in functions} | removed
     for entity, code in registered_entities(client, functions):
         for reason in check_states(client, entity, code):
             yield Finding("", entity.name, True, reason)
-        for name in sorted({f"{entity.name}.{method}" for method in entity.methods} - declared):
+        for name in sorted({f"{entity.name}.{method}" for method in entity.methods} - checked):
             for found in client.search(_open_executions(name, query)):
                 finding = Finding(found.id, name, True, _UNDECLARED_METHOD)
                 if not opts_in(code):  # Another program may serve the method.
@@ -121,9 +137,11 @@ def _check_entities(client: Client, functions: list[Code], query: str) -> Iterat
                 yield finding
 
 
-def _replay(client: Client, code: Code, id: str, known_names: Declares, warnings: dict[str, str]) -> tuple[bool, str]:
+def _replay(
+    client: Client, code: Code, id: str, known_names: Declares, steps: Mapping[str, StepCode], warnings: dict[str, str]
+) -> tuple[bool, str]:
     execution = client.call(GetExecutionRequest(execution_id=id)).execution
-    request = ListCallsRequest(execution_id=id)
+    request = ListCallsRequest(execution_id=id, inputs=True)
     page = client.call(request).journal
     records, known = list(page.calls), page.entries
     while page.next:
@@ -150,6 +168,10 @@ def _replay(client: Client, code: Code, id: str, known_names: Declares, warnings
                 machine.stall(BLOCKED)
                 return True, BLOCKED
     fault, reason, ending = machine.fault, machine.matcher.finding, machine.ending
+    if machine.forward_only and not fault:
+        fault = stored_argument_problem(records, steps)
+        if not fault and not reason and ending is None:
+            fault = machine.matcher.skipped_effect()
     if not reason and ending is not None and ending.kind == "fail" and (machine.matcher.past() or not records):
         reason = f"the function fails: {ending.reason}"
     if warning := code.rules_warning(machine.rules_matter or _background_child(machine)):

@@ -134,7 +134,7 @@ def read_report(job: Job, first: int, function_lease: int = 0) -> Report:
     """Returns the report that reads a page of calls under the lease of the job."""
     report = Report(task_id=job.attempt.task_id, lease=job.attempt.lease)
     report.read.protocol, report.read.function_lease = PROTOCOL, function_lease
-    report.read.ordered_inbox = True
+    report.read.ordered_inbox = report.read.inputs = True
     setattr(report.read, "from", first)
     return report
 

@@ -41,6 +41,8 @@ _FEATURE_USES = {
     "inline_steps": "an inline step",
     "repairs": "a step key or on_conflict",
 }
+# The functions whose replays read the recorded arguments. The set outlasts the workers of a serverless process.
+_needs_inputs: set[tuple[str, int]] = set()
 
 
 class Driver:
@@ -294,6 +296,10 @@ class Driver:
         self.pump()
 
     def _conclude_fault(self, machine: Machine) -> None:
+        if machine.matcher.needs_inputs:
+            _needs_inputs.add((self._code.name, self._code.version))
+            self._hand_back()
+            return
         machine.discard_calls()
         if machine.outbox:
             self._advance(machine, suspend=False)
@@ -427,11 +433,14 @@ class Driver:
 
     def _read(self, first: int, above_entry: int) -> None:
         self.stale, self._gap_since, self._reported, self._records = False, 0, 0, None
-        self._read_page(first, above_entry)
+        options, function = self._work_stream.options, (self._code.name, self._code.version)
+        inputs = self._machine is None and (options.eager_replay or options.reads_inputs or function in _needs_inputs)
+        self._read_page(first, above_entry, inputs)
 
-    def _read_page(self, first: int, above_entry: int) -> None:
+    def _read_page(self, first: int, above_entry: int, inputs: bool) -> None:
         report = Report(task_id=self.job.attempt.task_id, lease=self.job.attempt.lease)
         report.read.protocol, report.read.above_entry, report.read.ordered_inbox = PROTOCOL, above_entry, True
+        report.read.inputs = inputs
         setattr(report.read, "from", first)
         self._work_stream.reserve(self, 0)
         self.request = self._work_stream.send(self.job, report, self)
@@ -443,7 +452,7 @@ class Driver:
         self._records.extend(page.calls)
         self._rules = page.rules or self._rules
         if page.next:
-            self._read_page(page.next, read.above_entry)
+            self._read_page(page.next, read.above_entry, read.inputs)
             return
         records, known, earlier, self._records = self._records, self._records_known, self._earlier, None
         if self._machine is not None:
@@ -452,9 +461,9 @@ class Driver:
         elif earlier is not None and (len(records) < earlier.size or known < earlier.journal.known):
             self._hand_back()  # The node lags behind this worker's reports, but has them when it grants the next lease.
         else:
-            self._load(records, known, follows_code_order(page, records))
+            self._load(records, known, follows_code_order(page, records), read.inputs)
 
-    def _load(self, records: list[RecordedCall], known: int, code_order: bool = False) -> None:
+    def _load(self, records: list[RecordedCall], known: int, code_order: bool = False, inputs: bool = False) -> None:
         work_stream, execution = self._work_stream, self.job.attempt.execution_id
         self._code = under_rules(self._code, self._rules)
         invocation = Invocation(
@@ -471,7 +480,7 @@ class Driver:
         invocation.field_origins = self.job.field_origins
         machine = self._machine = invocation.machine
         machine.value_seed, machine.rules = self.job.value_seed, self._rules
-        machine.arrivals.concurrent.enabled = code_order
+        machine.arrivals.concurrent.enabled, machine.matcher.has_inputs = code_order, inputs
         machine.submit = work_stream.scheduler.submit
         machine.on_idle = functools.partial(work_stream.scheduler.end_turn, self._on_idle)
         if work_stream.options.check_replay:

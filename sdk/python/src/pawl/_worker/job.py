@@ -27,6 +27,7 @@ from pawl._errors import (
     Terminal,
     cluster_error,
 )
+from pawl._field_history import OutdatedWorker, history_in, step_input
 from pawl._payload import LossyValue, Signature, TooLarge, encode, explain, message_of
 from pawl._replay.invocation import Code
 from pawl._replay.records import RULES_0_6
@@ -62,6 +63,10 @@ class _CodeMismatch(Terminal):
 
 class _UnusableResult(_CodeMismatch):
     """The body has returned, but its result cannot be stored. The call of a function is parked; other callers fail."""
+
+
+class _Outdated(Failure):
+    """The step has not run, because it would drop an argument. The server dispatches the same attempt again."""
 
 
 @dataclass(frozen=True)
@@ -235,15 +240,26 @@ def _prepare(job: Job, code: StepCode) -> dict[str, Any]:
     attach_trace(job.trace)
     if attempt.ref == "$function":
         raise _CodeMismatch(f"{name} is a durable function; declare it with @pawl.function", type="Error")
+    text = job.input
     try:
-        if job.queued_call and (unknown := code.signature.unknown_keys(job.input)):
-            raise PayloadError(
-                f"{name} has no parameter {', '.join(unknown)}; add it, or add **kwargs to ignore it; "
-                "if you have renamed it, accept both names instead, because **kwargs would lose its value"
-            )
-        return code.signature.arguments(job.input)
+        if job.field_origins:
+            text = step_input(code.signature, text, history_in(job.field_origins))
+        if job.queued_call:
+            require_known_keys(name, code.signature, text)
+        return code.signature.arguments(text)
+    except OutdatedWorker as error:
+        raise _Outdated(str(error), type="Error") from None
     except PayloadError as error:
         raise _CodeMismatch(f"input: {error}", type="Error") from None
+
+
+def require_known_keys(step: str, signature: Signature, text: str) -> None:
+    """Raises PayloadError if the input of a step has an argument that no parameter receives."""
+    if unknown := signature.unknown_keys(text):
+        raise PayloadError(
+            f"{step} has no parameter {', '.join(unknown)}; add it, or add **kwargs to ignore it; "
+            "if you have renamed it, accept both names instead, because **kwargs would lose its value"
+        )
 
 
 def _success(work_stream: WorkStream, job: Job, code: StepCode, value: Any) -> Verdict:
@@ -278,7 +294,8 @@ def _failure(work_stream: WorkStream, job: Job, error: BaseException) -> Verdict
         output=error_output(error, stack=True),
     )
     report.terminal = isinstance(error, Terminal)
-    report.code_mismatch = isinstance(error, _CodeMismatch)
+    report.code_mismatch = isinstance(error, _CodeMismatch | _Outdated)
+    report.outdated = isinstance(error, _Outdated)
     report.unusable_result = isinstance(error, _UnusableResult)
     report.park = isinstance(error, Exhausted)
     if isinstance(error, Defect) and job.rules == RULES_0_6:

@@ -10,11 +10,12 @@ from typing import Any
 
 from pawl._client.client import Client, default_client
 from pawl._errors import ClusterError, Conflict, cluster_error
+from pawl._payload_type import payload_fields
 from pawl._replay.invocation import Code
 from pawl._replay.records import MESSAGE_ORDERS, PROTOCOL
 from pawl._resources import Resources
 from pawl._step_defaults import shortest_timeout
-from pawl._targets import Function, Step, declared, declared_entities
+from pawl._targets import Function, Step, declared, declared_entities, request_types
 from pawl._threads import log, run_to_end
 from pawl._transport.channel import ENABLE_SECONDS, Channel
 from pawl._transport.nodes import Backoff
@@ -137,6 +138,7 @@ class Registration:
             request = pb.RegisterFunctionRequest(protocol=PROTOCOL, triggers=item._trigger_list(), domain=domain)
             request.MergeFrom(item._registration())
             item._add_tools(request)
+            _add_fields(request, item)
             if not triggers:
                 request.ClearField("triggers")
             self._functions.append((item, request))
@@ -165,7 +167,7 @@ class Registration:
     async def _send_build(self, channel: Channel) -> None:
         request = RegisterBuildRequest(name=self._build, functions=[function for _, function in self._functions])
         for name, step in self._steps:
-            request.steps.add(name=name).MergeFrom(step._defaults)
+            request.steps.append(_step_message(name, step))
             if self._step_domain:
                 request.domain_steps.append(name)
         try:
@@ -180,9 +182,10 @@ class Registration:
             log.warning("%s", warning)
 
     async def _send_steps(self, channel: Channel, steps: dict[str, Step[..., Any, Any]]) -> None:
-        request = pb.RegisterStepsRequest(domain=self._domain)
+        program = min((function.name for function, _ in self._functions), default="")
+        request = pb.RegisterStepsRequest(domain=self._domain, program=program)
         for name, step in steps.items():  # A step without options removes the defaults of earlier code.
-            request.steps.add(name=name).MergeFrom(step._defaults)
+            request.steps.append(_step_message(name, step))
         if has_options := any(step._defaults.ByteSize() for step in steps.values()):
             await channel.require("step_defaults")
         if any(step._defaults.park for step in steps.values()):
@@ -228,6 +231,19 @@ class Registration:
                 raise cluster_error("permission_denied", declaration.warning)
             if declaration.warning:
                 log.warning("%s", declaration.warning)
+
+
+def _step_message(name: str, step: Step[..., Any, Any]) -> pb.StepDefaults:
+    message = pb.StepDefaults(name=name, fields=payload_fields(step._signature.input, step._signature.result))
+    message.MergeFrom(step._defaults)
+    return message
+
+
+def _add_fields(request: pb.RegisterFunctionRequest, function: Function[..., Any, Any]) -> None:
+    """Declares the payloads of a function and its requests. A client does not, because it may have older code."""
+    request.fields.CopyFrom(payload_fields(function._signature.input, function._signature.result))
+    for item in request.requests:
+        item.fields.CopyFrom(payload_fields(*request_types[function.name, item.name]))
 
 
 async def _require_features(channel: Channel, function: Function[..., Any, Any]) -> None:

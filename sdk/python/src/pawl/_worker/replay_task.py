@@ -16,6 +16,7 @@ from pawl._replay.rules import under_rules
 from pawl._replay.sampler import TEST_EVENTS, Sampler
 from pawl._worker.closure_lookup import read_report, replay_until_idle
 from pawl._worker.job import Completion, Job, Verdict
+from pawl._worker.stored_arguments import stored_argument_problem
 from pawl.api.v1.function_pb2 import Journal
 from pawl.api.v1.worker_pb2 import FailReport, ProgressReport, ReportResult
 
@@ -70,6 +71,7 @@ class ReplayTask:
         if machine.fault == BLOCKED:
             return FailReport(reason=BLOCKED)
         difference, ending = comparison.difference(machine, request["mayContinue"]), machine.ending
+        difference = difference or stored_argument_problem(calls, work_stream.steps)
         # The reason may contain masked values, so it goes only to the worker's log.
         if reason := machine.fault or (ending and ending.reason) or min(machine.warnings, default=""):
             text = "execution %s cannot move to this build: %s"

@@ -89,6 +89,7 @@ class Options:
     reuse_closures: bool = True  # If false, every attempt of an inline step replays its function.
     # Hooks of the test kit, which run on the I/O thread.
     check_replay: bool = False
+    reads_inputs: bool = False  # Every replay reads the recorded arguments.
     intercept: Callable[[StepCode], StepCode] = lambda code: code
     intercept_function: Callable[[Code], Code] = lambda code: code
     crashes_after: Callable[[Attempt], bool | None] = _ignore
