@@ -18,6 +18,7 @@ import {
   TimedOut,
   withTraceOf,
 } from './errors.js'
+import { historyIn, renamedInput } from './field-history.js'
 import {
   CallKind,
   ContinueFunction_Compensations as OnContinue,
@@ -250,7 +251,12 @@ export class Activation extends Machine {
 
   /** Stalls a strict function whose input was written for other fields. Any other function warns once. */
   private stallsForOldInput(text: string, error?: string): boolean {
-    const problem = inputProblem(text, this.target.input, this.fieldOrigins, error, this.forwardOnly)
+    const { fieldOrigins, forwardOnly, target } = this
+    if (!fieldOrigins) return false
+    const history = forwardOnly ? historyIn(fieldOrigins) : ''
+    const problem =
+      renamedInput(text, target.input, history) ??
+      inputProblem(text, target.input, fieldOrigins, error, forwardOnly, history !== '')
     if (!problem) return false
     if (this.exactInput) {
       this.inputMismatch = true
@@ -299,6 +305,7 @@ export class Activation extends Machine {
     if (cause instanceof Canceled) return canceled
     const bug = this.forwardOnly && findAggregatedBug(error)
     if (bug) return void this.stall(reasonOf(bug), 'bug', bug)
+    if (cause && !failsFunction(error, this.forwardOnly) && this.signals.rejectTimeout(cause)) return undefined
     if (cause || failsFunction(error, this.forwardOnly)) {
       this.cause = cause
       this.skippedRecords.noteFailure(reasonOf(error), cause !== undefined)

@@ -1,5 +1,5 @@
 // Callbacks: waits that an external system or a person completes with an HTTP POST.
-import { activation, convert, newWait, recordedUuid, type WaitOptions } from './calls.js'
+import { activation, convert, declareFields, newWait, recordedUuid, type WaitOptions } from './calls.js'
 import { CallKind } from './gen/function_pb.js'
 import type { Schema } from './payload.js'
 import { Call, type Future } from './replay/branch.js'
@@ -48,6 +48,7 @@ export function callback<T = unknown>(options: CallbackOptions<T> = {}): Callbac
   checkKeys(options, ['schema', 'timeout'])
   checkSchema('schema', schema)
   const call = newWait(CallKind.CALLBACK, 'callback', timeout)
+  declareFields(run, call, schema)
   const id = recordedUuid('callback.id')
   const body = (record: CallRecord) => convert(run, record, { schema }, (error) => new Mismatch(record.ref, error))
   const slot = run.call<T>({ ...call, key: id, validated: Boolean(schema) }, { convert: body })

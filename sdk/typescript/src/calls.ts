@@ -5,17 +5,19 @@ import { type Callable, checkNoChildOptions, checkNotInline } from './call-optio
 import { decodeRecorded } from './defaults.js'
 import { type Duration, toMillis } from './duration.js'
 import { BadSignal, Dropped, messageOf } from './errors.js'
+import { renamedFields } from './field-history.js'
 import { CallKind } from './gen/function_pb.js'
 import { checkInput } from './input-check.js'
 import { systemTime } from './replay/recorded-clock.js'
 import type { NewCall } from './work-stream/messages.js'
 import { decode, digest, encode, encodeInput, encodeObject, type Format, type Schema } from './payload.js'
+import { envelopeFields, payloadTypeOf } from './payload-type.js'
 import { Batch } from './replay/batch.js'
 import { BlockScope, type Branch, Call, type Closure, currentBranch, currentOrigin } from './replay/branch.js'
 import { type Future, scope, Slot } from './replay/branch.js'
-import { type CallRecord, startsExecution } from './replay/journal.js'
-import { Mismatch } from './replay/machine.js'
-import { type Spec, spec } from './spec.js'
+import { type CallRecord, isWait, startsExecution } from './replay/journal.js'
+import { Mismatch, RenamedField } from './replay/machine.js'
+import { declaredFunction, type Spec, spec } from './spec.js'
 import { Continuation } from './terminal-errors.js'
 
 /**
@@ -65,6 +67,7 @@ export interface WaitOptions<T> {
 export function waitFor<T = unknown>(name: string, { timeout, schema }: WaitOptions<T> = {}): Future<T> {
   const call = newWait(CallKind.SIGNAL, name, timeout)
   const run = activation('pawl.waitFor')
+  declareFields(run, call, schema)
   const payload = (record: CallRecord) =>
     convert(run, record, { schema }, (error) => new BadSignal(name, decode(record.output, {}), error))
   return run.call(call, { convert: payload })
@@ -154,7 +157,8 @@ export function compensate<In>(step: Callable<In, unknown>, input: NoInfer<In>):
   const run = activation('pawl.compensate')
   const call = encodeCall(run, target, CallKind.COMPENSATION, input)
   if (call && target.kind !== 'step') call.child = true
-  if (call) run.compensations.register(call, { was: target.was, strict: target.strictCall })
+  const declaration = () => argumentFields(target)
+  if (call) run.compensations.register(call, { was: target.was, strict: target.strictCall, declaration })
 }
 
 /**
@@ -296,8 +300,8 @@ export function invoke<Out>(target: Spec, kind: CallKind, input: unknown, closur
   const call = encodeCall(run, target, kind, input)
   if (!call) return new Slot(run)
   const result = (record: CallRecord) => {
-    if (kind !== CallKind.START) return convert(run, record, target.output, (error) => new Mismatch(record.ref, error))
-    return targetId(record)
+    if (kind === CallKind.START) return targetId(record)
+    return convert(run, record, target.output, (error) => new Mismatch(record.ref, error), target)
   }
   if (compensation && kind !== CallKind.START) call.compensatedBy = compensation.name
   if (key) call.key = key
@@ -314,10 +318,17 @@ export function invoke<Out>(target: Spec, kind: CallKind, input: unknown, closur
     was,
     strict,
     compensationWas: compensation?.was,
+    declaration: run.records.loaded.length > 0 ? () => argumentFields(target) : undefined,
   })
   if (call.raiseErrors && slot instanceof Call) run.raisingCalls.add(slot.record.ref)
   if (run.forwardOnly && startsExecution(kind) && slot instanceof Call) checkArguments(run, target, slot)
   return slot
+}
+
+/** Returns the declaration of the encoded input of a call, with its defaults. */
+function argumentFields({ input, requestTo }: Spec): unknown {
+  if (!requestTo) return payloadTypeOf(input.schema).withDefaults
+  return envelopeFields(input.schema, declaredFunction(requestTo)?.input.schema)
 }
 
 /** Stalls before a new call is sent if its target would reject the input. A recorded call may have an older schema. */
@@ -362,20 +373,34 @@ function encodeCall(run: Activation, target: Spec, kind: CallKind, value: unknow
   }
 }
 
-/** Decodes the result of a call, or throws its error. mismatch wraps the error of a result that does not fit. */
+/**
+ * Decodes the result of a call, or throws its error. mismatch wraps the error of a result that does not fit.
+ * A wait has no target.
+ */
 export function convert(
   run: Activation,
   record: CallRecord,
   format: Format,
   mismatch: (error: unknown) => Error,
+  target?: Spec,
 ): unknown {
   checkOutcome(record)
+  if (record.resultHistory) checkFields(record, record.resultHistory, format, target)
   try {
     const value = decodeRecorded(run, record.ref, record.output, format)
     return value instanceof Promise ? value.catch((error: unknown) => Promise.reject(mismatch(error))) : value
   } catch (error) {
     throw mismatch(error)
   }
+}
+
+/** Throws RenamedField if the code would misread a result or a message. */
+function checkFields({ ref, kind, output }: CallRecord, history: string, format: Format, target?: Spec): void {
+  // The program of a function also owns the replies of its requests.
+  const owns = !target || Boolean(target.requestTo ? declaredFunction(target.requestTo) : target.body)
+  const problem = renamedFields(output, format, history, owns)
+  if (!problem) return
+  throw new RenamedField(`the ${isWait(kind) ? 'payload' : 'result'} of ${ref} was written for other code: ${problem}`)
 }
 
 function recorded<T>(name: string, fresh: T): T {
@@ -398,6 +423,13 @@ export function newWait(kind: CallKind, name: string, timeout: Duration | Date |
   if (timeout instanceof Date) call.until = timestamp(timeout)
   else if (timeout !== undefined) call.millis = BigInt(Math.max(toMillis(timeout), 1))
   return call
+}
+
+/** Adds the fields of its payload to a forward-only function's wait for a signal or a callback. */
+export function declareFields(run: Activation, call: NewCall, schema: Schema | undefined): void {
+  if (!schema || !run.forwardOnly) return
+  const { paths, text } = payloadTypeOf(schema)
+  if (paths.size > 0) call.fields = text
 }
 
 export function newCall(kind: CallKind, name: string, input: string, digest: bigint): NewCall {

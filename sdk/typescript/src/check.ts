@@ -15,6 +15,7 @@ import { withNamespaceFlag } from './rpc/namespace.js'
 import { requireNode } from './runtime.js'
 import { aliasProblems, sourceProblems } from './source-scan.js'
 import { Catalog, type Declaration, isForwardOnly, queueOf } from './spec.js'
+import { storedArgumentProblem } from './stored-arguments.js'
 
 /** An open execution that the checked code would not continue unchanged, or a problem of stored entity states. */
 export interface Finding {
@@ -49,6 +50,7 @@ export interface CheckOptions extends CallOptions {
 
 /**
  * Replays open executions against the declared functions. It runs no step and changes nothing.
+ * Without the option `serve`, it also lists the open executions of forward-only functions that the program has deleted.
  *
  * For each entity type, it reads up to 10,000 stored states, and the open calls of methods that are not declared.
  * A problem that a working deployment can have is a warning, unless the entity is strict or has a state version.
@@ -64,13 +66,15 @@ export async function check(options: CheckOptions = {}): Promise<Finding[]> {
   if (catalog.functions.length === 0) throw new TypeError('no function is declared')
   const findings: Finding[] = []
   const warn = (message: string) => logger.warn(`pawl: ${message}`)
+  const names = new Set(catalog.functions.map((target) => target.name))
+  if (!options.serve) for (const name of await removedFunctions(client, catalog, options, warn)) names.add(name)
   const observer = new Observer({ replays: true, warn })
   try {
     for (const target of catalog.functions) {
       for (const problem of [...sourceProblems(target, false), ...aliasProblems(target)])
         observer.report(target.name, problem)
     }
-    for await (const finding of checkFunctions(client, catalog, options, observer, warn)) findings.push(finding)
+    for await (const finding of checkFunctions(client, catalog, names, options, observer, warn)) findings.push(finding)
   } finally {
     observer.close()
   }
@@ -83,8 +87,31 @@ export async function check(options: CheckOptions = {}): Promise<Finding[]> {
   return findings
 }
 
-/** The codes with which a restricted token or an older server refuses to list entities. */
+/** The codes with which a restricted token or an older server refuses to list entities or deleted functions. */
 const unreadable: readonly string[] = ['permission_denied', 'unimplemented', 'not_found']
+
+/** Returns the forward-only functions that only the deployed version of the program serves. */
+async function removedFunctions(
+  client: Client,
+  catalog: Catalog,
+  { signal }: CheckOptions,
+  warn: (message: string) => void,
+): Promise<string[]> {
+  const functions = [...new Set(catalog.functions.map(({ name }) => name))]
+  const steps = [...catalog.queues].flatMap(([name, { kind }]) => (kind === 'step' ? name : []))
+  // checkEntities reports the deleted methods of a declared entity.
+  const isMethod = (name: string) =>
+    catalog.functions.some(({ entity }) => entity && name.startsWith(`${entity.type}.`))
+  try {
+    const removed = await client.api.functions.removed({ functions, steps }, { signal })
+    return removed.functions.filter((name) => !isMethod(name))
+  } catch (error) {
+    // The code is malformed if the program has too many names.
+    if (!(error instanceof PawlError && [...unreadable, 'malformed'].includes(error.code))) throw error
+    warn(`check cannot look for deleted functions: ${error.message}`)
+    return []
+  }
+}
 
 function openExecutions(name: string, query: string | undefined): string {
   const open = `workflowType = ${JSON.stringify(name)} AND status IN (RUNNING, PAUSED)`
@@ -94,11 +121,12 @@ function openExecutions(name: string, query: string | undefined): string {
 async function* checkFunctions(
   client: Client,
   catalog: Catalog,
+  names: Iterable<string>,
   { query, signal }: CheckOptions,
   observer: Observer,
   warn: (message: string) => void,
 ): AsyncGenerator<Finding> {
-  for (const name of new Set(catalog.functions.map((target) => target.name))) {
+  for (const name of names) {
     const warnings = new Map<string, string>() // the first of each subject
     const warnOnce = (subject: string, text: string) => warnings.set(subject, warnings.get(subject) ?? text)
     for await (const execution of client.search(openExecutions(name, query), { signal })) {
@@ -161,7 +189,7 @@ async function replay(
   code.unload()
   if (code.rulesWarning) warn('rules', code.rulesWarning)
   if (code.orderWarning) warn('messageOrder', code.orderWarning)
-  const [stalls, reason] = describeReplay(code, past, warn)
+  const [stalls, reason] = describeReplay(code, past, queues, warn)
   return [stalls, [reason, describeRules(code)].filter(Boolean).join('\n')]
 }
 
@@ -177,6 +205,7 @@ function describeRules({ forwardOnly, target }: Activation): string {
 function describeReplay(
   code: Activation,
   past: History,
+  steps: Catalog['queues'],
   warn: (subject: string, message: string) => void,
 ): [stalls: boolean, reason: string] {
   const { target, executionId, fault, matcher, outbox } = code
@@ -193,9 +222,13 @@ function describeReplay(
     return [false, '']
   }
   if (fault?.endsWith(uncheckable)) return [false, fault]
-  const masked = hasMask(past.input) || calls.some(({ output }) => hasMask(output))
+  const masked = hasMask(past.input) || calls.some(({ input = '', output }) => hasMask(input) || hasMask(output))
   const hint = masked ? ' (check cannot read the masked values of this execution, which may cause this finding)' : ''
   if (fault) return [code.faultKind !== 'rejected signal', withTraceOf(fault + hint, code.faultError)]
+  const refused = storedArgumentProblem(calls, steps)
+  if (refused) return [true, refused]
+  const removed = !matcher.change && !outbox.ending && code.skippedRecords.checkRemoved()
+  if (removed) return [true, removed + hint]
   if (matcher.change || outbox.ending?.case !== 'fail') return [false, matcher.change && matcher.change + hint]
   return [false, matcher.past || calls.length === 0 ? `the function fails: ${outbox.ending.value.reason}${hint}` : '']
 }
@@ -206,7 +239,7 @@ async function history({ api }: Client, executionId: string, options: CallOption
   let known, rules, beganMillis, codeOrder, fieldOrigins
   let from = 0
   do {
-    const { journal } = await api.functions.calls({ executionId, from }, options)
+    const { journal } = await api.functions.calls({ executionId, from, inputs: true }, options)
     rules ||= journal?.rules
     beganMillis ||= journal?.beganMillis
     codeOrder ||= journal?.codeOrder

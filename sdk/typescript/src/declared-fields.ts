@@ -17,7 +17,9 @@ const maxNames = 20
 /** The declaration of code whose fields are unknown, and the key of an object that accepts any field. */
 const any = '*'
 
-type Declaration = string | Declaration[] | { [key: string]: Declaration }
+export const renameAdvice = 'declare both fields and use the old one if it is set, or roll back'
+
+export type Declaration = string | Declaration[] | { [key: string]: Declaration }
 type Origins = readonly (Declaration | undefined)[]
 
 /** One level of a schema, without its wrappers. */
@@ -27,6 +29,10 @@ interface Level {
   fields?: Record<string, unknown> | undefined
   open?: boolean
   element?: unknown
+  /** Returns the input that is equivalent to an absent field. */
+  getDefault?: (() => unknown) | undefined
+  /** The schema may return another value than it has received. */
+  converts?: boolean
 }
 
 /** The parts of the definitions of Zod 3, Zod 4 and Valibot that this module reads. */
@@ -55,29 +61,44 @@ export function stateFieldsOf({ schema, defaults }: { schema?: Schema | undefine
 
 const declared = new WeakMap<object, string>()
 
-/** Explains why an input was written for other fields. error is the message of a failed validation, if any. */
+/**
+ * Explains why an input was written for other fields. error is the message of a failed validation, if any.
+ * hasHistory means that the caller has already searched for renamed fields in a history, which is more exact.
+ */
 export function inputProblem(
   text: string,
   format: Format,
   origins = '',
   error = '',
   forwardOnly = false,
+  hasHistory = false,
 ): string | undefined {
   const { schema } = format
-  if (!schema || !origins) return undefined
+  if (!schema || !origins || (hasHistory && !error)) return undefined
   if (!declared.has(schema)) declared.set(schema, inputFieldsOf(schema))
-  const read = () => {
-    const data = decode(text, { ...format, schema: undefined })
-    if (isObject(data)) for (const name of metadataNames) delete data[name]
-    return data
-  }
+  const read = () => decodeInput(text, format)
   // Earlier deployments do not explain why a new input is invalid.
   const kind = error && isNewInput(origins, forwardOnly) ? 'current' : 'input'
   const changes = compare(declared.get(schema), origins, kind, read, forwardOnly)
   const prefix = 'the input was written for other code'
-  const advice = 'declare both fields and use the old one if it is set, or roll back'
-  if (changes?.unknown.size) return `${prefix}: ${changes.names()}; ${advice}`
+  if (changes?.unknown.size && !hasHistory) return `${prefix}: ${changes.names()}; ${renameAdvice}`
   return error && changes?.incompatible ? `${prefix}: ${error}; accept the old input, or roll back` : undefined
+}
+
+/** Returns the input of a function without trigger metadata. It does not apply the schema. */
+export function decodeInput(text: string, format: Format): unknown {
+  const data = decode(text, { ...format, schema: undefined })
+  if (isObject(data)) for (const name of metadataNames) delete data[name]
+  return data
+}
+
+/** Names the fields that may have been renamed. */
+export function describeRename(unknown: ReadonlySet<string>, missing: ReadonlySet<string>): string {
+  return `this code does not know the field ${listNames(unknown)}, and ${listNames(missing)} is missing`
+}
+
+export function listNames(names: ReadonlySet<string>): string {
+  return [...names].sort().slice(0, maxNames).join(', ')
 }
 
 /** Reports whether the input of a classic function was first stored after the declarations in `current`. */
@@ -129,7 +150,8 @@ function valueLevel(value: unknown): Level {
   return { type: value === null ? 'null' : Array.isArray(value) ? 'array' : typeof value, optional: true, fields }
 }
 
-function schemaLevel(schema: unknown): Level {
+/** Reads the outermost level of a schema. */
+export function schemaLevel(schema: unknown): Level {
   const node = schema as { _zod?: { def: Definition }; _def?: Definition; '~standard'?: { vendor?: string } }
   const def = node._zod?.def ?? node._def ?? (node['~standard']?.vendor === 'valibot' ? (schema as Definition) : {})
   const type = def.typeName?.slice('Zod'.length).toLowerCase() ?? (typeof def.type === 'string' ? def.type : 'unknown')
@@ -137,7 +159,8 @@ function schemaLevel(schema: unknown): Level {
   const inner = def.innerType ?? def.wrapped ?? def.in ?? def.schema ?? (type === 'branded' ? def.type : undefined)
   if (inner) {
     const level = schemaLevel(inner)
-    return transparentTypes.includes(type) ? level : { ...level, optional: true }
+    if (transparentTypes.includes(type)) return type === 'pipe' ? { ...level, converts: true } : level
+    return { ...level, optional: true, getDefault: defaultOf(type, def, level, node._zod !== undefined) }
   }
   if (type === 'array') return { type, element: def.element ?? def.item ?? def.type }
   if (type === 'record') return { type, element: def.valueType ?? def.value }
@@ -146,6 +169,18 @@ function schemaLevel(schema: unknown): Level {
   const open =
     type === 'loose_object' || def.unknownKeys === 'passthrough' || (!!rest && schemaLevel(rest).type !== 'never')
   return { type, open, fields: typeof def.shape === 'function' ? def.shape() : (def.shape ?? def.entries) }
+}
+
+/** Returns Level.getDefault for a wrapper that accepts an absent field. inner describes the wrapped schema. */
+function defaultOf(type: string, def: Definition, inner: Level, isZod4: boolean): Level['getDefault'] {
+  if (isZod4) {
+    // Zod 4 does not convert a default, so an equal input may have another result.
+    if (type === 'prefault' || (type === 'default' && !inner.converts)) return () => def.defaultValue
+    return type === 'optional' ? inner.getDefault : undefined
+  }
+  if (type === 'default') return def.defaultValue as () => unknown
+  if (!['optional', 'exact_optional', 'nullish'].includes(type)) return undefined
+  return typeof def.default === 'function' ? (def.default as () => unknown) : () => def.default
 }
 
 /** Returns undefined if no origin differs from the declaration. */
@@ -174,8 +209,7 @@ class Changes {
   constructor(private readonly forwardOnly: boolean) {}
 
   names(): string {
-    const list = (names: Set<string>) => [...names].sort().slice(0, maxNames).join(', ')
-    return `this code does not know the field ${list(this.unknown)}, and ${list(this.missing)} is missing`
+    return describeRename(this.unknown, this.missing)
   }
 
   visit(data: unknown, declaration: Declaration, origins: Origins, path: string): void {
@@ -219,7 +253,8 @@ class Changes {
   }
 }
 
-function fieldOf(declaration: Declaration | undefined, name: string): Declaration | undefined {
+/** Returns the declaration of an object's field. */
+export function fieldOf(declaration: Declaration | undefined, name: string): Declaration | undefined {
   if (typeof declaration !== 'object' || Array.isArray(declaration)) return undefined
   return declaration[`?${name}`] ?? declaration[`!${name}`]
 }

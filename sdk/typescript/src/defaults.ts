@@ -47,7 +47,9 @@ export function decodeRecorded(machine: Machine, source: string, text: string, f
     if (recorded || source === inputSource) return record(added)
     return chain(decode(text, format), (second) => {
       const again = addedFields(second, raw)
-      const generated = added.filter((field, i) => field.text !== again[i]?.text || looksLikeTime(field))
+      const generated = added.filter(
+        ({ type, text }, i) => text !== again[i]?.text || type === 'date' || looksLikeTime(text),
+      )
       return generated.length > 0 ? record(generated) : value
     })
   })
@@ -64,8 +66,9 @@ function addedFields(value: unknown, raw: unknown, path: string[] = []): Field[]
   return [{ path, type: type as Field['type'], text: String(value instanceof Date ? value.getTime() : value) }]
 }
 
-function looksLikeTime({ type, text }: Field): boolean {
-  if (type === 'date' || /\d{4}-\d\d-\d\d|\d\d:\d\d/.test(text)) return true
+/** Reports whether the text of a scalar may have been derived from the clock. */
+export function looksLikeTime(text: string): boolean {
+  if (/\d{4}-\d\d-\d\d|\d\d:\d\d/.test(text)) return true
   const number = Number(/\d{10,}/.exec(text)?.[0])
   return [number, number * 1000].some((millis) => Math.abs(millis - Date.now()) < recentMillis)
 }

@@ -140,7 +140,8 @@ export function request(
     if (!reply && output) throw new TypeError('a request with reply: false has no result; remove output')
     return { ...describe('function', `${fn}.${name}`, { input, output }), requestTo: fn, tool: requestTool(options) }
   })
-  registerRequest(fn, { name, starts: options.starts ?? false, tool: target.tool, location: callerOf(request) })
+  const { starts = false, input, output } = options
+  registerRequest(fn, { name, starts, input, output, tool: target.tool, location: callerOf(request) })
   return {
     name: target.name,
     to: (to) => create({ ...target, address: addressOf(target.name, to) }) as Fn<unknown, unknown>,

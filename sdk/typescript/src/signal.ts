@@ -3,6 +3,7 @@ import { activation, newCall, targetId, waitFor, type WaitOptions } from './call
 import { messageOf } from './errors.js'
 import { CallKind } from './gen/function_pb.js'
 import { digest, encodeChecked, type Schema } from './payload.js'
+import { envelopeFields } from './payload-type.js'
 import { type Future, Slot } from './replay/branch.js'
 import type { Declaration } from './spec.js'
 import type { InputOf, OutputOf } from './types.js'
@@ -85,7 +86,7 @@ function send(
     const input = `${JSON.stringify(target).slice(0, -1)},"payload":${encodeChecked(payload, schema)}}`
     const call = newCall(CallKind.SEND, name, input, digest(input))
     if (raiseErrors && run.reportsForwardOnly) call.raiseErrors = true
-    return run.call(call, { convert: targetId })
+    return run.call(call, { convert: targetId, declaration: () => envelopeFields(schema) })
   } catch (error) {
     run.stall(`payload of the signal ${name}: ${messageOf(error)}`, 'bug', error)
     return new Slot(run)

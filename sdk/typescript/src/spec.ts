@@ -1,7 +1,8 @@
 import { inputFieldsOf, stateFieldsOf } from './declared-fields.js'
 import type { EntitySpec } from './entity/state.js'
 import { CallKind, FunctionRules, type NewCall_KeyConflict } from './gen/function_pb.js'
-import type { Format } from './payload.js'
+import type { Format, Schema } from './payload.js'
+import { payloadFields } from './payload-type.js'
 import type { EncodedDefaults } from './step-defaults.js'
 import type { Trigger } from './triggers.js'
 import type { EncodedSettings, Registration, RequestRegistration, ToolRegistration } from './work-stream/messages.js'
@@ -94,7 +95,12 @@ const remoteSteps = new Map<string, Spec>()
 /** The local and remote steps that declare a compensation, by name. */
 const compensatedSteps = new Map<string, Spec>()
 /** The declared requests, by the name of their function. */
-const requests = new Map<string, Map<string, RequestRegistration>>()
+const requests = new Map<string, Map<string, DeclaredRequest>>()
+
+interface DeclaredRequest extends Omit<RequestRegistration, 'fields'> {
+  input: Schema | undefined
+  output: Schema | undefined
+}
 
 export function register(declaration: Declaration): Declaration {
   if (declaration[spec].body || declaration[spec].methods) declarations.push(declaration)
@@ -111,9 +117,9 @@ export function stepsUndoneBy(name: string): Spec[] {
 }
 
 /** Adds a request to the registration of a function. Several modules may declare the same request. */
-export function registerRequest(fn: string, request: RequestRegistration): void {
+export function registerRequest(fn: string, request: DeclaredRequest): void {
   const { name, starts, location } = request
-  const byName = requests.get(fn) ?? new Map<string, RequestRegistration>()
+  const byName = requests.get(fn) ?? new Map<string, DeclaredRequest>()
   const first = byName.get(name) ?? request
   if (first.starts !== starts) {
     const problem = `the request ${fn}.${name} is also declared at ${first.location} with starts: ${first.starts}`
@@ -124,11 +130,14 @@ export function registerRequest(fn: string, request: RequestRegistration): void 
       `${location}: the request ${fn}.${name} is declared as another tool at ${first.location}; share one declaration`,
     )
   }
-  requests.set(fn, byName.set(name, request.tool ? request : first))
+  // The last declaration provides the schemas, but a module that only sends the request may omit them.
+  const schemas = { input: request.input ?? first.input, output: request.output ?? first.output }
+  requests.set(fn, byName.set(name, { ...(request.tool ? request : first), ...schemas }))
 }
 
 export function requestsOf(fn: string): RequestRegistration[] {
-  return [...(requests.get(fn)?.values() ?? [])]
+  const declared = [...(requests.get(fn)?.values() ?? [])]
+  return declared.map(({ input, output, ...request }) => ({ ...request, fields: payloadFields(input, output) }))
 }
 
 /** Returns the highest version of a function that this process declares. */
@@ -171,11 +180,11 @@ export class Catalog {
 
   registration(withTriggers = true): Registration {
     return {
-      steps: [...this.queues].flatMap(([name, { kind, location, defaults }]) =>
-        kind === 'step' ? { name, location, defaults } : [],
+      steps: [...this.queues].flatMap(([name, { kind, location, defaults, input, output }]) =>
+        kind === 'step' ? { name, location, defaults, fields: payloadFields(input.schema, output.schema) } : [],
       ),
       functions: this.functions.map(
-        ({ name, version, location, entity, input, tool, strict, settings, messageOrder, triggers = [] }) => ({
+        ({ name, version, location, entity, input, output, tool, strict, settings, messageOrder, triggers = [] }) => ({
           name,
           version,
           location,
@@ -183,6 +192,7 @@ export class Catalog {
           inputFields: inputFieldsOf(input.schema),
           stateFields: entity && stateFieldsOf(entity),
           stateVersion: entity?.stateVersion,
+          fields: payloadFields(input.schema, output.schema),
           tool,
           strict,
           settings,

@@ -359,6 +359,8 @@ export class Execution<Out = JsonObject> {
 
   /**
    * Applies a decision to one call of a forward-only execution. {@link Execution.why} lists the decisions that apply.
+   * The server compares a result with the output schema of the call. If it accepts an incomplete result, the client
+   * logs a warning.
    *
    * @param call - The `callId` of a {@link Remedy}, the id of one of the call's tasks, or a reference name in the
    * current round, such as `charge__2`.
@@ -375,9 +377,10 @@ export class Execution<Out = JsonObject> {
     checkKeys(options, ['dryRun', 'reason', 'signal'])
     const request = { ...this.request(options), call, dryRun: options.dryRun, ...encodeResolution(resolution) }
     await requireFeature(this.client.connection, 'forward_only', options)
-    const { position, warning } = await this.api.resolve(request, options)
+    const { position, warning, resultProblem } = await this.api.resolve(request, options)
     const { namespace } = this.client.connection.settings
     this.repaired({ position: position || this.position, warning: withNamespaceFlag(warning, namespace) })
+    if (resultProblem) this.client.logger.warn(`pawl: execution ${this.id}: ${resultProblem}`)
   }
 
   /** Returns the plan of {@link Execution.retry} with the same options, and changes nothing. */

@@ -3506,7 +3506,7 @@ export type WaitReason = Message<"pawl.api.v1.WaitReason"> & {
    * members, never, iteration, child, timer, signal, update, message, webhook,
    * calls, stalled, unread_messages, failure_workflow, canceling, compensating, kept_signals,
    * breaker, retry_after, debounce, hold, start_delay, request, callback_url, entity, unknown_outcome,
-   * remaining_effects.
+   * remaining_effects, unreadable_signal, supplied_result.
    *
    * @generated from field: string kind = 3;
    */
@@ -3581,7 +3581,7 @@ export type WaitReason = Message<"pawl.api.v1.WaitReason"> & {
   key: string;
 
   /**
-   * Set for the kinds stalled and unknown_outcome in a forward-only execution.
+   * Set for the kinds stalled, unknown_outcome and supplied_result in a forward-only execution.
    *
    * @generated from field: pawl.api.v1.Remedy remedy = 75;
    */

@@ -142,7 +142,7 @@ export class Recording {
     }
   }
 
-  /** Returns the records for a run. A masked call gets a digest that no input has. */
+  /** Returns the records for a run. A masked call gets no arguments, and a digest that no input has. */
   records(): CallRecord[] {
     return [...this.calls.values()].map((call) => {
       const { id, ref, name, entry = 0, reason = '' } = call
@@ -156,6 +156,8 @@ export class Recording {
         outcome: Outcome[call.outcome],
         digest: call.digest === undefined ? digest(`masked ${ref}`) : BigInt(call.digest),
         output: stringify(call.output ?? {}),
+        input: call.digest === undefined || call.input === undefined ? '' : stringify(call.input),
+        childKey: call.key,
       }
     })
   }

@@ -95,7 +95,7 @@ export class OfflineRun extends Activation {
       return options.convert?.(record)
     }
     call.digest = this.digestToMatch(call, options)
-    const slot = super.call<T>(call, { ...options, exact, convert })
+    const slot = super.call<T>(call, { ...options, exact, convert, onlyDigest: call.digest === noRecord })
     call.digest = digest
     if (!(slot instanceof Call)) return slot
     const { record } = slot

@@ -78,6 +78,10 @@ export interface CallOptions {
   strict?: boolean | undefined
   /** A record with other arguments does not match. */
   exact?: boolean
+  /** Returns the declaration of the arguments, with their defaults. Only a replay needs it. */
+  declaration?: (() => unknown) | undefined
+  /** A record with another digest does not count as equal, whatever its JSON. */
+  onlyDigest?: boolean
   /** The SDK has made this registration for a declared compensation. */
   implicit?: boolean
   /** For a registration: the effect whose result preceded it. */
@@ -174,6 +178,8 @@ export class Call<T = unknown> extends Slot<T> {
   record!: CallRecord
   /** The record has other arguments. */
   byPlace = false
+  /** Names the first field in which the record differs, if its arguments are known. */
+  changedField = ''
   /** The call was matched by place, and its input contains the handle of a callback. */
   passesHandle = false
   /** The arguments come from a masked model response, so they cannot be compared with the record. */

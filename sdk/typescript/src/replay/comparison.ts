@@ -1,5 +1,7 @@
-// Compares a replay with its records, without the tolerance of ordinary matching.
+// Compares a replay with its records or with an earlier run, without the tolerance of ordinary matching.
+import { firstDifference } from '../difference.js'
 import { CallKind, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
+import { parse } from '../json.js'
 import type { NewCall } from '../work-stream/messages.js'
 import { holdsSignal, stepKey } from './journal.js'
 import type { Machine } from './machine.js'
@@ -53,4 +55,22 @@ function* changedCalls({ records }: Machine, mayContinue: boolean): Generator<st
     if (!mayContinue && record.dropped && (record.outcome === Outcome.OPEN || holdsSignal(record)))
       yield `the function no longer waits for ${name}`
   }
+}
+
+/** Describes a difference between the calls of a replay and those of the run that it has repeated. */
+export function difference(replay: Machine, earlier: Machine): string | undefined {
+  const now = replay.trace ?? new Map<string, NewCall>()
+  const before = earlier.trace ?? now
+  const extra = [...now.keys()].find((ref) => !before.has(ref))
+  const missing = [...before.keys()].find((ref) => !now.has(ref))
+  if (extra && missing) return `the replay calls ${extra}, but the previous run called ${missing}`
+  if (extra) return `the replay calls ${extra}, which the previous run did not call`
+  if (missing) return `the replay does not call ${missing}, which the previous run called`
+  for (const [ref, { digest, input }] of now) {
+    const previous = before.get(ref)
+    if (digest === previous?.digest) continue
+    const field = firstDifference(parse(input || '{}'), parse(previous?.input || '{}'), 'input', 'the previous run')
+    return `the replay calls ${ref} with other arguments than the previous run${field ? `: ${field}` : ''}`
+  }
+  return replay.outbox.ending && 'the replay ends, but the previous run waited for a result'
 }

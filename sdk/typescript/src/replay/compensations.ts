@@ -48,7 +48,8 @@ export class Compensations {
     const { compensatedBy: name = '', kind, input, digest, domain } = source.call
     // After a success, the older code may have registered the same step with other arguments.
     const exact = source.record.outcome !== Outcome.COMPLETED
-    const options = { was: source.options.compensationWas, exact, implicit: true, source }
+    const { compensationWas: was, declaration } = source.options
+    const options = { was, declaration, exact, implicit: true, source }
     const child = kind === CallKind.CHILD
     const call: NewCall = { ref: '', kind: CallKind.COMPENSATION, name, input, digest, domain, child }
     if (this.machine.forwardOnly && !child) call.replaces = source.record.ref

@@ -17,6 +17,8 @@ export interface CallRecord
   unsent?: boolean
   /** A wait has returned the result without yielding, so it must not be reordered. */
   orderFixed?: boolean
+  /** The value of input, once a call has been compared with it. */
+  parsedInput?: unknown
 }
 
 /** The fields that determine when a result is delivered. */
@@ -103,8 +105,9 @@ export class Journal {
       if (entry <= this.known || this.ahead.has(entry)) continue
       const record = this.open.get(ref)
       const result = { id, entry, outcome, output, reason, request, unvalidated, unknownOutcome, refused, sameAs }
-      const { arrival, overtaken, endedMillis, clockMillis } = call
-      if (record) this.close(Object.assign(record, result, { arrival, overtaken, endedMillis, clockMillis }))
+      const { arrival, overtaken, endedMillis, clockMillis, resultHistory, keepsSignal } = call
+      const details = { arrival, overtaken, endedMillis, clockMillis, resultHistory, keepsSignal }
+      if (record) this.close(Object.assign(record, result, details))
       else if (call.kind === CallKind.CANCELLATION) this.push(call)
       this.arrive(entry)
     }

@@ -1,9 +1,7 @@
 // Runs the code of a durable function against its recorded calls, without I/O.
 // docs/internals/protocol.md specifies the rules.
-import { firstDifference } from '../difference.js'
 import { BadSignal, Canceled, Dropped, findCause, messageOf, reasonOf, StepFailed } from '../errors.js'
 import { CallKind, CallNote_Kind, FunctionRules, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
-import { parse } from '../json.js'
 import { callingLine } from '../stack.js'
 import type { Ending, NewCall } from '../work-stream/messages.js'
 import { isBug, isProgrammingError } from '../terminal-errors.js'
@@ -31,7 +29,7 @@ import {
 } from './journal.js'
 import { LazySet } from './lazy.js'
 import { LostSignals } from './lost-signals.js'
-import { Matcher } from './matcher.js'
+import { Matcher, missingInputs } from './matcher.js'
 import { installGuards } from './nondeterminism.js'
 import { type Observer, restoreGlobals } from './observer.js'
 import { Outbox } from './outbox.js'
@@ -60,8 +58,9 @@ const turnsPerSlice = 500
 /**
  * The reason why a run cannot continue. After a mismatch, another worker's code may fit the records. After a
  * rejected signal, the function is replayed without that signal. A reload replays it with the server's records.
+ * After missing inputs, it is replayed with the recorded arguments of its calls.
  */
-export type FaultKind = 'bug' | 'mismatch' | 'rejected signal' | 'reload'
+export type FaultKind = 'bug' | 'mismatch' | 'rejected signal' | 'reload' | 'missing inputs'
 
 export interface MachineConfig extends Code {
   /** The function's name. */
@@ -78,6 +77,8 @@ export interface MachineConfig extends Code {
   rules: FunctionRules
   /** In a forward-only execution: the time before the first result, if the server has stored it. */
   beganMillis?: bigint | undefined
+  /** The records were read without their arguments. */
+  lacksInputs?: boolean | undefined
   /** Remember the calls, so that two runs can be compared. */
   trace?: boolean
   /** Called if code continues between two runs, because it has awaited an ordinary promise. */
@@ -478,6 +479,7 @@ export class Machine {
     if (refused) record = refusedJoin(refused)
     if (typeof record === 'string') {
       this.stall(record, 'mismatch')
+      if (record === missingInputs) this.faultKind = 'missing inputs'
     } else if (!record) {
       this.add(slot)
       this.matcher.added(slot.call)
@@ -578,6 +580,7 @@ export class Machine {
       slot.options.onRead?.()
     }
     if (slot.value instanceof BadSignal) this.signals.noteBad(slot, slot.value)
+    if (slot.record.keepsSignal) this.signals.noteTimeout(slot)
     if (!isEffect(slot.call.kind) || slot.record.dropped) return
     this.path.lastResult = slot
     this.settlement.read(slot)
@@ -726,6 +729,7 @@ export class Machine {
     this.repeatedCalls.delivered(slot)
     const finish = (failed: boolean, value: unknown) => {
       this.converting = false
+      if (value instanceof RenamedField) return this.stall(value.message, 'mismatch')
       if (value instanceof Mismatch) {
         return record.unvalidated ? this.acceptance.reject(slot, value.cause) : this.stall(value.message, 'mismatch')
       }
@@ -784,20 +788,5 @@ export class Mismatch extends Error {
   }
 }
 
-/** Describes a difference between the calls of a replay and those of the run that it has repeated. */
-export function difference(replay: Machine, earlier: Machine): string | undefined {
-  const now = replay.trace ?? new Map<string, NewCall>()
-  const before = earlier.trace ?? now
-  const extra = [...now.keys()].find((ref) => !before.has(ref))
-  const missing = [...before.keys()].find((ref) => !now.has(ref))
-  if (extra && missing) return `the replay calls ${extra}, but the previous run called ${missing}`
-  if (extra) return `the replay calls ${extra}, which the previous run did not call`
-  if (missing) return `the replay does not call ${missing}, which the previous run called`
-  for (const [ref, { digest, input }] of now) {
-    const previous = before.get(ref)
-    if (digest === previous?.digest) continue
-    const field = firstDifference(parse(input || '{}'), parse(previous?.input || '{}'), 'input', 'the previous run')
-    return `the replay calls ${ref} with other arguments than the previous run${field ? `: ${field}` : ''}`
-  }
-  return replay.outbox.ending && 'the replay ends, but the previous run waited for a result'
-}
+/** A conversion throws RenamedField to stall the function without accepting or rejecting the payload. */
+export class RenamedField extends Error {}

@@ -1,5 +1,6 @@
 import { CallKind } from '../gen/function_pb.js'
 import type { NewCall } from '../work-stream/messages.js'
+import { changedField, matchByDefaults, needsArguments } from './arguments.js'
 import type { Call } from './branch.js'
 import { type CallRecord, isEffect, isInstant, stepKey } from './journal.js'
 import { LazySet } from './lazy.js'
@@ -8,6 +9,9 @@ import { type Group, isOrdered, isRemoved, type Loaded, older, type Records, ski
 import { changedRetry, reusedKey } from './repeated-calls.js'
 
 const uuids = /[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}/g
+
+/** The reason for a stall that ends when the function is replayed with the recorded arguments. */
+export const missingInputs = 'the function must be replayed with the recorded arguments'
 
 /** Finds the record of each call that a replay makes. A match by place is provisional until the Verifier accepts it. */
 export class Matcher {
@@ -43,16 +47,24 @@ export class Matcher {
   match(slot: Call): Loaded | string | undefined {
     const { call, options } = slot
     if (call.kind === CallKind.CALLBACK) this.handles.add(call.key)
-    let same, outOfReach, candidate, taken
+    let same, extended, outOfReach, candidate, taken
     for (const name of [call.name, ...(options.was ?? [])]) {
       const group = this.records.group(call.kind, name)
       if (!group) continue
       this.declare(group, call.kind)
+      if (needsArguments(group, slot)) {
+        if (slot.machine.config.lacksInputs) return missingInputs
+        extended = older(extended, matchByDefaults(group, slot))
+      }
       const equal = this.byDigest(group, call)
       if (equal && this.isOutOfReach(equal, call)) outOfReach = older(outOfReach, equal)
       else same = older(same, equal)
       candidate = older(candidate, this.byPlace(group, call.kind))
       taken = older(taken, group.taken.get(call.digest)?.[0])
+    }
+    if (extended && older(same, extended) === extended) {
+      same = extended
+      same.digest = call.digest // The later checks treat the record as equal.
     }
     if (same && stepKey(call) && same.digest !== call.digest)
       return same.held ? changedRetry(same) : reusedKey(call, same)
@@ -75,6 +87,7 @@ export class Matcher {
       candidate.group.taken.set(candidate.digest, list)
       list.push(candidate)
       slot.byPlace = true
+      if (options.strict) slot.changedField = changedField(slot, candidate)
       slot.passesHandle = this.handles.size > 0 && (call.input.match(uuids) ?? []).some((id) => this.handles.has(id))
     }
     return this.use(candidate)

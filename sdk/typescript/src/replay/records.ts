@@ -62,6 +62,12 @@ export class RecordList {
     return record
   }
 
+  /** Returns at most limit records, starting with the oldest unused one. */
+  upcoming(limit: number): Loaded[] {
+    this.firstUnused()
+    return this.records.slice(this.start, this.start + limit)
+  }
+
   /** Returns the oldest unused record that is within reach, or else the oldest unused one. */
   firstInReach(reach: Reach | undefined): Loaded | undefined {
     const oldest = this.firstUnused(0, reach?.isSpent)

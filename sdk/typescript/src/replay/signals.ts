@@ -1,4 +1,4 @@
-import { type BadSignal, messageOf } from '../errors.js'
+import { type BadSignal, type CallError, messageOf } from '../errors.js'
 import { CallKind, CallNote_Kind as Note, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
 import { Call, type Slot } from './branch.js'
 import { holdsSignal, inboxName, usesInbox } from './journal.js'
@@ -38,6 +38,8 @@ export class Signals {
   private readonly bad = new LazyWeakMap<BadSignal, Call>()
   /** Waits whose BadSignal was followed by an effect or a registration. */
   private readonly actedOn = new LazyWeakSet<Slot>()
+  /** The waits that have timed out with an unreadable signal since the last effect or registration, by their errors. */
+  private readonly timeouts = new LazyMap<unknown, Call>()
 
   constructor(private readonly machine: Machine) {}
 
@@ -185,14 +187,29 @@ export class Signals {
 
   /** Notes that the current path receives the error of a signal that does not fit its schema. */
   noteBad(slot: Call, error: BadSignal): void {
+    const { forwardOnly, outbox, path } = this.machine
+    if (forwardOnly && !this.bad.get(error)) {
+      outbox.notes.push({ ref: slot.record.ref, kind: Note.ACCEPTED, reason: messageOf(error.cause) })
+    }
     this.bad.set(error, slot)
-    this.machine.path.badSignal = slot
+    path.badSignal = slot
+  }
+
+  /** Notes that the code receives the timeout of a wait that keeps an unreadable signal. */
+  noteTimeout(slot: Call): void {
+    if (!this.actedOn.has(slot)) this.timeouts.set(slot.value, slot)
   }
 
   /** Notes that the current path makes an effect or a registration. */
   noteEffect(): void {
     const { badSignal } = this.machine.path
     if (badSignal) this.actedOn.add(badSignal)
+    if (this.timeouts.size === 0) return
+    // The error may have reached any path, for example through a branch or the promise of an async helper.
+    for (const [error, slot] of this.timeouts) {
+      this.actedOn.add(slot)
+      this.timeouts.delete(error)
+    }
   }
 
   /**
@@ -200,11 +217,22 @@ export class Signals {
    * It returns false if the function must fail instead, because it has already acted on the error.
    */
   reject(error: BadSignal): boolean {
-    const { machine } = this
     const slot = this.bad.get(error)
-    if (!slot) return false
+    return slot !== undefined && this.rejectWait(slot, messageOf(error.cause))
+  }
+
+  /**
+   * Like reject, but for the error of a call. If that is the timeout of a wait that keeps an unreadable signal, the
+   * server withdraws the timeout and stalls the wait.
+   */
+  rejectTimeout(error: CallError): boolean {
+    const slot = this.timeouts.get(error)
+    return slot !== undefined && this.rejectWait(slot, 'its timeout would fail the function')
+  }
+
+  private rejectWait(slot: Call, reason: string): boolean {
+    const { machine } = this
     const { ref } = slot.record
-    const reason = messageOf(error.cause)
     if (isLoaded(slot.record) && !machine.records.reachedEnd) {
       const problem = `the recorded signal ${ref} was accepted by an earlier run, but no longer fits its schema`
       machine.stall(`${problem}: ${reason}`, 'mismatch')

@@ -84,6 +84,17 @@ export class SkippedRecords {
     )
   }
 
+  /** Describes a recorded strict call that a complete replay of a forward-only function has not made. */
+  checkRemoved(): string | undefined {
+    const { forwardOnly, records } = this.machine
+    const record = forwardOnly ? records.loaded.find((record) => record.strict && isSkipped(record)) : undefined
+    return (
+      record &&
+      `the function no longer makes the recorded call ${record.ref}, so its next new call stalls; ` +
+        'guard the change with pawl.since'
+    )
+  }
+
   private strictEffects(): BranchIndex<Loaded> {
     const { records, config } = this.machine
     const isStrict = ({ kind, name, strict }: Loaded) =>

@@ -131,7 +131,7 @@ export class Verifier {
   }
 
   /** Checks a call that has used a record with other arguments. */
-  private verifyPlace({ call, options, passesHandle }: Call, record: Loaded): string | undefined {
+  private verifyPlace({ call, options, passesHandle, changedField }: Call, record: Loaded): string | undefined {
     if (passesHandle && !options.implicit) {
       return (
         `the function passes a callback handle to ${call.name} with other arguments than the recorded call ${record.ref}, so the ` +
@@ -142,7 +142,7 @@ export class Verifier {
     if (options.strict) {
       return (
         `the function calls the strict ${startsExecution(call.kind) ? 'child' : 'step'} ${call.name} with other arguments than the recorded call ${record.ref}; ` +
-        `restore the arguments, guard the change with pawl.since, or ${addDropped(record)} if the recorded call was removed`
+        `restore the arguments, guard the change with pawl.since, or ${addDropped(record)} if the recorded call was removed${changedField}`
       )
     }
     const { previous, next, group } = record

@@ -56,6 +56,13 @@ export interface StepRegistration {
   name: string
   location?: string
   defaults?: EncodedDefaults
+  fields?: PayloadFields
+}
+
+/** The declarations of an input and a result. Each is JSON text, or empty if the type is unknown. */
+export interface PayloadFields {
+  input: string
+  result: string
 }
 
 export type EncodedSettings = Omit<FunctionSettings, '$typeName' | '$unknown'>
@@ -76,6 +83,7 @@ export interface FunctionRegistration {
   inputFields?: string | undefined
   stateFields?: string | undefined
   stateVersion?: number | undefined
+  fields?: PayloadFields
   requests?: RequestRegistration[]
   tool?: ToolRegistration | undefined
 }
@@ -95,6 +103,7 @@ export interface RequestRegistration {
   starts: boolean
   tool?: ToolRegistration | undefined
   location: string
+  fields?: PayloadFields
 }
 
 /** A leased task. Later messages refer to it by its handle. */
@@ -176,6 +185,7 @@ export type Verdict =
         output?: string
         retryAfterMillis?: bigint
         codeMismatch?: boolean
+        outdated?: boolean
         unusableResult?: boolean
         park?: boolean
       }
@@ -187,7 +197,14 @@ export const handBack: Verdict = { case: 'progress', value: { callbackSeconds: 0
 
 export type Command =
   | { type: 'advance'; handle: number; advance: Advance }
-  | { type: 'read'; handle: number; from: number; aboveEntry: number; functionLease?: bigint | undefined }
+  | {
+      type: 'read'
+      handle: number
+      from: number
+      aboveEntry: number
+      functionLease?: bigint | undefined
+      inputs?: boolean
+    }
   /** Ends a lease. With holdsSlot, an acknowledged event follows when the cluster has answered the verdict. */
   | { type: 'release'; handle: number; verdict: Verdict | undefined; holdsSlot?: boolean }
   /** Checks at once whether a lease still exists. The response is a renewed or a lost event. */

@@ -35,9 +35,10 @@ export async function sendRegistration(
     await requireFeature(connection, 'tools', options)
   }
   const states: Declaration[] = []
+  const [program = ''] = functions.map(({ name }) => name).sort()
   // Steps come first, because a trigger can start its function immediately.
   for (let i = 0; i < steps.length; i += maxSteps) {
-    states.push(...(await registerSteps(connection, steps.slice(i, i + maxSteps), domain, options)))
+    states.push(...(await registerSteps(connection, steps.slice(i, i + maxSteps), { domain, program }, options)))
   }
   for (const target of functions) states.push(...(await registerFunction(connection, target, domain, options)))
   return states
@@ -56,8 +57,8 @@ async function registerBuild(connection: Connection, registration: Registration,
   }
 }
 
-function stepMessage({ name, defaults }: StepRegistration) {
-  return { name, ...defaults }
+function stepMessage({ name, defaults, fields }: StepRegistration) {
+  return { name, ...defaults, fields }
 }
 
 function functionMessage(target: FunctionRegistration) {
@@ -73,14 +74,20 @@ function functionMessage(target: FunctionRegistration) {
     inputFields: target.inputFields,
     stateFields: target.stateFields,
     stateVersion: target.stateVersion,
+    fields: target.fields,
     requests,
     tool,
     triggers: triggers && { triggers: [...triggers] },
   }
 }
 
-async function registerSteps(connection: Connection, steps: StepRegistration[], domain: string, options: CallOptions) {
-  const request = { domain, steps: steps.map(stepMessage) }
+async function registerSteps(
+  connection: Connection,
+  steps: StepRegistration[],
+  worker: { domain: string; program: string },
+  options: CallOptions,
+) {
+  const request = { ...worker, steps: steps.map(stepMessage) }
   try {
     return (await connection.call(FunctionService.method.registerSteps, request, options)).declarations
   } catch (error) {

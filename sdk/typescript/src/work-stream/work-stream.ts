@@ -299,10 +299,11 @@ export class WorkStream {
     if (command.type === 'advance') {
       this.advance(lease, command.advance)
     } else if (command.type === 'read') {
-      const { from, aboveEntry, functionLease } = command
+      const { from, aboveEntry, functionLease, inputs } = command
       lease.requesting = true
       lease.confirming = false
-      this.report(lease, { case: 'read', value: { from, aboveEntry, functionLease, protocol, orderedInbox: true } }, 0)
+      const value = { from, aboveEntry, functionLease, inputs, protocol, orderedInbox: true }
+      this.report(lease, { case: 'read', value }, 0)
     } else if (command.type === 'renew') {
       lease.awaitedRenewal = this.renew(lease).call
       lease.confirming = !this.claims.isRunning(lease.handle)

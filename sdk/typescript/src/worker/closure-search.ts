@@ -111,7 +111,7 @@ export class ClosureSearch {
     const { step } = this
     const { claims } = this.dispatcher
     claims.rest(step.task.handle)
-    this.dispatcher.send({ type: 'read', handle: step.task.handle, from, aboveEntry: 0, functionLease })
+    this.dispatcher.send({ type: 'read', handle: step.task.handle, from, aboveEntry: 0, functionLease, inputs: true })
     const response = await new Promise<ReadResponse>((resolve) => (this.receive = resolve))
     this.receive = undefined
     if (!claims.claim(step.task.handle) || (response.type === 'rejected' && response.stale)) step.lose()

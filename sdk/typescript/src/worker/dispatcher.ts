@@ -71,6 +71,8 @@ export class Dispatcher {
   progress = 0
   /** The functions whose code has begun a turn, and has not reached its next wait. */
   readonly activeFunctions = new Set<FunctionRun>()
+  /** The queues of the functions whose replays read the recorded arguments, because one replay has needed them. */
+  readonly needsInputs = new Set<string>()
   private readonly runs = new Map<number, FunctionRun>()
   private readonly steps = new Map<number, StepRun>()
   /** Tasks that arrived after local steps had taken their slots. */

@@ -2,8 +2,8 @@ import { Activation, type History } from '../activation.js'
 import { describeError, traceOf, withTraceOf } from '../errors.js'
 import { CallKind, FunctionRules, type RecordedCall, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
 import { type Advance, handBack, type Page, type RunEvent, type Task, type Verdict } from '../work-stream/messages.js'
+import { difference } from '../replay/comparison.js'
 import type { CallRecord } from '../replay/journal.js'
-import { difference } from '../replay/machine.js'
 import { entityRef } from '../replay/records.js'
 import { PawlError } from '../rpc/error.js'
 import { type Feature, requireFeature } from '../rpc/features.js'
@@ -41,6 +41,8 @@ interface StepEnd {
 /** The pages of one read. */
 interface Reading {
   aboveEntry: number
+  /** The read asks for the recorded arguments. */
+  inputs: boolean
   known?: number
   rules?: FunctionRules | undefined
   beganMillis?: bigint | undefined
@@ -228,7 +230,8 @@ export class FunctionRun {
   /** Sends the registrations and notes of a run that cannot continue, and then gives up the lease. */
   private handleFault(code: Activation, reason: string): void {
     if (code.outbox.pending) return this.send(code, false)
-    if (code.faultKind === 'reload') return this.close(handBack)
+    if (code.faultKind === 'missing inputs') this.dispatcher.needsInputs.add(this.task.type)
+    if (code.faultKind === 'reload' || code.faultKind === 'missing inputs') return this.close(handBack)
     if (code.faultKind !== 'rejected signal') return this.stall(reason, code.faultKind === 'mismatch', code.faultError)
     this.dispatcher.warn(`execution ${this.task.executionId}: ${withTraceOf(reason, code.faultError)}`)
     this.close(handBack)
@@ -391,9 +394,12 @@ export class FunctionRun {
     this.stale = false
     this.gapSince = undefined
     this.reported = 0
-    this.reading = { aboveEntry, calls: [] }
+    const { needsInputs, options } = this.dispatcher
+    // An eager replay is compared with the previous run, so it must not stop for missing arguments.
+    const inputs = !this.code && (needsInputs.has(this.task.type) || options.hooks.eagerReplay === true)
+    this.reading = { aboveEntry, inputs, calls: [] }
     this.dispatcher.reserve(this, 0)
-    this.dispatcher.send({ type: 'read', handle: this.task.handle, from, aboveEntry })
+    this.dispatcher.send({ type: 'read', handle: this.task.handle, from, aboveEntry, inputs })
   }
 
   private receivePage({ entries, calls, next, rules, beganMillis, codeOrder }: Page): void {
@@ -410,6 +416,7 @@ export class FunctionRun {
         handle: this.task.handle,
         from: next,
         aboveEntry: reading.aboveEntry,
+        inputs: reading.inputs,
       })
     }
     this.reading = undefined
@@ -419,7 +426,12 @@ export class FunctionRun {
     } else if (earlier && (reading.calls.length < earlier.size || known < earlier.journal.known)) {
       this.close(handBack) // The node lags behind this worker's reports. It has them all at the next lease.
     } else {
-      this.load(reading.calls, known, { rules: reading.rules, beganMillis: reading.beganMillis, codeOrder })
+      this.load(
+        reading.calls,
+        known,
+        { rules: reading.rules, beganMillis: reading.beganMillis, codeOrder },
+        !reading.inputs,
+      )
     }
   }
 
@@ -427,6 +439,7 @@ export class FunctionRun {
     calls: CallRecord[],
     known: number,
     stored: Pick<History, 'rules' | 'beganMillis' | 'codeOrder'> = {},
+    lacksInputs = false,
   ): void {
     const { beganMillis, codeOrder } = stored
     // Classic code still selects among the classic rules in a round that has no records.
@@ -453,7 +466,12 @@ export class FunctionRun {
       traceContext: this.task,
       fieldOrigins: this.task.fieldOrigins,
     }
-    const code = (this.code = new Activation(this.target, history, { ...config, observer }, options.logger))
+    const code = (this.code = new Activation(
+      this.target,
+      history,
+      { ...config, observer, lacksInputs },
+      options.logger,
+    ))
     if (!earlier) return
     // Replay up to the point at which the earlier run was unloaded, and compare the two runs.
     this.earlier = undefined

@@ -6,6 +6,7 @@ import { scope } from '../replay/branch.js'
 import { differences } from '../replay/comparison.js'
 import { blocked } from '../replay/machine.js'
 import { Observer } from '../replay/observer.js'
+import { storedArgumentProblem } from '../stored-arguments.js'
 import { handBack, type Verdict } from '../work-stream/messages.js'
 import { ClosureSearch } from './closure-search.js'
 import type { Dispatcher } from './dispatcher.js'
@@ -28,7 +29,7 @@ async function compare(dispatcher: Dispatcher, step: StepRun): Promise<string> {
   const { task, target } = step
   const { executionId, mayContinue } = JSON.parse(task.input) as { executionId: string; mayContinue: boolean }
   const history = { ...(await (step.search = new ClosureSearch(dispatcher, step)).readHistory()), executionId }
-  const { declares, declaresStrict } = dispatcher.catalog
+  const { queues, declares, declaresStrict } = dispatcher.catalog
   // Without guards, only an observer finds the network I/O and the random values that must prevent a move.
   const observer = target.strict ? undefined : new Observer({ replays: true })
   const config = { declares, declaresStrict, now: dispatcher.now, trace: true, observer }
@@ -46,5 +47,5 @@ async function compare(dispatcher: Dispatcher, step: StepRun): Promise<string> {
   // The reason may contain masked values, so it goes only to the worker's log.
   const reason = code.fault ?? (ending?.case === 'fail' ? ending.value.reason : [...code.warnings][0])
   if (reason) dispatcher.warn(`execution ${executionId} cannot move to this build: ${reason}`)
-  return differences(code, mayContinue).next().value ?? ''
+  return differences(code, mayContinue).next().value ?? storedArgumentProblem(history.calls, queues) ?? ''
 }

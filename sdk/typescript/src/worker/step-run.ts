@@ -12,6 +12,7 @@ import {
   Terminal,
   traceOf,
 } from '../errors.js'
+import { historyIn, stepInput, UnfitArguments } from '../field-history.js'
 import { FunctionRules } from '../gen/function_pb.js'
 import { recoveryOf } from '../terminal-errors.js'
 import { handBack, type Task, type Verdict } from '../work-stream/messages.js'
@@ -247,7 +248,8 @@ export class StepRun extends StepScope {
           `this worker declares ${target.name} without pawl.inlineStep; restore the inline step, and give the ordinary step another name`,
         )
       }
-      let input = decode(task.input, target.input)
+      const text = task.fieldOrigins ? stepInput(task.input, target.input, historyIn(task.fieldOrigins)) : task.input
+      let input = decode(text, target.input)
       if (input instanceof Promise) input = await input
       stage = ''
       if (target.inline && !this.closure) {
@@ -261,7 +263,8 @@ export class StepRun extends StepScope {
       if (target.output.schema) await decode(output, target.output)
       verdict = { case: 'complete', value: { output } }
     } catch (error) {
-      verdict = error instanceof MissingClosure ? this.missedClosure(error) : this.failedAt(stage, error)
+      if (error instanceof UnfitArguments) verdict = this.declined(error)
+      else verdict = error instanceof MissingClosure ? this.missedClosure(error) : this.failedAt(stage, error)
     }
     dispatcher.runningSteps.delete(this)
     this.ended = true
@@ -276,6 +279,12 @@ export class StepRun extends StepScope {
     const body = hooks.mocks?.get(target.name) ?? (closure ? () => closure() : target.body)
     const run = () => (hooks.runStep ? hooks.runStep(this, () => body?.(input)) : body?.(input))
     return middleware.length > 0 ? runMiddleware(middleware, this.attempt, run) : run()
+  }
+
+  /** Returns the report for a step that has not run. It is not terminal, because another worker may read the input. */
+  private declined({ message: reason, outdated }: UnfitArguments): Verdict {
+    this.dispatcher.warn(`step ${this.task.type} cannot run in execution ${this.task.executionId}: ${reason}`)
+    return { case: 'fail', value: { reason, codeMismatch: true, outdated, output: describeError(reason) } }
   }
 
   private missedClosure({ message, terminal }: MissingClosure): Verdict {
