@@ -193,7 +193,7 @@ func (c *Context) renamedResult(r *apiv1.RecordedCall, t reflect.Type) string {
 	case r.ResultHistory == "":
 		return ""
 	case r.Kind == apiv1.CallKind_CALL_KIND_STEP:
-		return renamedOutput(r, t, "result", c.steps[r.Name] == nil || !c.steps[r.Name].remote)
+		return renamedOutput(r, t, "result", c.steps[r.Name] != nil) // The map has no remote steps.
 	case r.Kind == apiv1.CallKind_CALL_KIND_CHILD: // The program of a function also owns the replies of its requests.
 		function := r.Name[:max(0, strings.LastIndexByte(r.Name, '.'))]
 		return renamedOutput(r, t, "result", declared.function(r.Name) != nil || declared.function(function) != nil)

@@ -49,7 +49,7 @@ var admittedRoles = map[string]string{
 		EventService GetHandler ListHandlers ListHandled ListWebhooks; IntegrationService Get List; ListenerService Get List
 		ScheduleService Get List Next Runs; SettingService ListSecrets ListVariables; RetentionService List; EntityService Types Get List
 		QueueService List Get; WorkerService List; HumanService List; TaskService List; BuildService List Get ListExecutions
-		ExecutionService Get Find List Explain Inspect Watch Export Stream; GET /streams/{executionId}; GET /recordings/{executionId}; FunctionService Calls Triggers
+		ExecutionService Get Find List Explain Inspect Watch Export Stream; GET /streams/{executionId}; GET /recordings/{executionId}; FunctionService Calls Triggers Removed
 		GET /api/metadata/workflow; POST /api/metadata/workflow/validate; GET /api/metadata/workflow/latest-versions
 		GET /demand; GET /api/metadata/workflow/names; GET /api/metadata/workflow/names-and-versions; GET /api/metadata/workflow/{name}
 		GET /api/metadata/workflow/{name}/versions; GET /api/metadata/workflow/{name}/rate-limit; GET /api/metadata/workflow/{name}/tags

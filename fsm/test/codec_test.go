@@ -151,7 +151,9 @@ func everyCommand() []*command.Command {
 		&command.Command{Body: &command.AdvanceFunction{Task: task, Lease: 7, Protocol: 2, Rules: command.Rules06, Strict: true, Clock: 5, Calls: []command.Call{raising(localStep("a"))}}},
 		&command.Command{Body: &command.CreateNamespace{Settings: access.NamespaceSettings{Name: "a", MaxOpen: 5, AllowAddresses: []string{"10.0.0.0/8"}}}},
 		&command.Command{Body: &command.UpdateNamespace{Settings: access.NamespaceSettings{Name: "a", Description: "d"}, SetsDescription: true}},
-		&command.Command{Body: &command.DeleteNamespace{Name: "a", CheckedAt: 7}}, command.NewCommand(types.FirstNamespace, &command.PauseQueue{Queue: "a"}))
+		&command.Command{Body: &command.DeleteNamespace{Name: "a", CheckedAt: 7}}, command.NewCommand(types.FirstNamespace, &command.PauseQueue{Queue: "a"}),
+		&command.Command{Body: &command.DeclareFields{Build: "shop/1", Domain: "eu", Program: "f", Payloads: []command.PayloadFields{{Name: "f", Version: 1, Request: "r", Input: "{}", Result: `"int"`}}}},
+		&command.Command{Body: &command.FailTask{Task: task, Lease: 7, CodeMismatch: true, Outdated: true}})
 }
 
 var referenceKey = &command.ReferenceKey{Name: "enc:k", Value: "key"}
@@ -323,6 +325,7 @@ func TestBytesOfRecordsAreForEver(t *testing.T) {
 	rows := map[store.TableID]int{}
 	for file, state := range map[string]*state.State{"records16_requests.golden": livedRequests(t), "records18_parked.golden": livedParkedCalls(t),
 		"records18_keys.golden": livedKeys(t), "records18_builds.golden": livedBuilds(t), "records19_programs.golden": livedPrograms(t),
+		"records20_fields.golden": livedFields(t),
 		"records.golden": lived(t).a, "records13.golden": f.a, "records14.golden": secrets.a, "records15.golden": declared.a,
 		"records16_entities.golden": livedEntities(t), "records16_calls.golden": livedCallOptions(t), "records17_tools.golden": livedTools(t)} {
 		var lines []string

@@ -50,6 +50,9 @@ func forwardHistory(t *testing.T, seed uint64, met *coverage) {
 		if n%5 == 0 {
 			c.followRemedy()
 		}
+		if n%50 == 0 {
+			c.must(declareStep("", "s1", []string{`{"?n":"int","=n":0}`, `{"?m":"int"}`}[n/50%2]))
+		}
 		c.checkFinalHistories(ended, keys)
 	}
 	c.rest()
@@ -65,6 +68,9 @@ func (c *chaos) useForwardRules(e *state.Execution, b *command.AdvanceFunction) 
 		x.Strict, x.RaiseErrors = x.Kind.HasEffect(), x.Kind.HasEffect() && c.r.IntN(4) == 0
 		if x.Kind == def.CallStep && i%2 == 0 { // The attempts of the call then share their input.
 			x.Input = expr.SetKey(x.Input, "order", []byte(orderOf1KB))
+		}
+		if x.Kind == def.CallSignal {
+			x.Expected = objectWith(fmt.Sprint("f", i%2))
 		}
 		if !command.IsStepKind(x.Kind) {
 			x.Location = fmt.Sprint("order.py:", i+1)

@@ -106,6 +106,7 @@ var sources = []source{
 	{commands: "SetTriggers", path: "FunctionService/Register", kib: 20, remove: "DefinitionService/Delete", removeBody: `,"version":1`,
 		body: `"name":"pressure_$N","version":1,"triggers":{"triggers":[{"name":"t","cron":{"expression":"0 0 1 1 *","input":` + padded + `}}]}`},
 	{commands: "SetStepDefaults", path: "FunctionService/RegisterSteps", body: `"steps":[{"name":"pressure_$N","retries":1}]`, remove: "DefinitionService/DeleteTaskType"},
+	{commands: "DeclareFields", path: "FunctionService/RegisterSteps", body: `"steps":[{"name":"declared_$N","fields":{"input":"{}"}}]`},
 	{commands: "RegisterBuild", path: "BuildService/Register", body: `"name":"pressure/$N","steps":[{"name":"unused_$N","retries":1}]`},
 	{commands: "PromoteBuild", path: "BuildService/Promote", body: `"name":"pressure/first","force":true`},
 	{commands: "PutTaskType", path: "DefinitionService/Apply", body: named(`"retryCount":1,"description":"$PAD"`), kib: 30, remove: "DefinitionService/DeleteTaskType"},

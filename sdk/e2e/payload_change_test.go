@@ -27,6 +27,13 @@ func (s *site) untilStall(e *pawl.Execution[int], want string) {
 	})
 }
 
+func (s *site) wantNumber(e *pawl.Execution[int], want int) {
+	s.t.Helper()
+	if got, err := e.Wait(s.ctx); got != want || err != nil {
+		s.t.Errorf("got %d, %v; want %d\n%s", got, err, want, s.Story(e.ID))
+	}
+}
+
 // untilReason waits until why has a reason of a kind, and returns it.
 func (s *site) untilReason(e *pawl.Execution[int], kind string) (reason *apiv1.WaitReason) {
 	s.t.Helper()
@@ -66,19 +73,19 @@ func TestOutdatedWorkerDeclinesANewArgument(t *testing.T) {
 	s.deployed(billing[quote]())()
 	s.deployed(billing[couponQuote]())()
 	stop := s.deployed(billing[quote](pawl.Strict())) // the rollback
-	wantResult(s, start(s, couponShop, 0), "500")
+	s.wantNumber(start(s, couponShop, 0), 500)
 
 	accepted, continued := start(s, couponShop, 100), start(s, couponShop, 100)
 	s.untilStall(accepted, "newer code has written the argument coupon")
 	s.untilStall(continued, "coupon")
 	s.must(continued.Retry(s.ctx))
 	testwait.Until(t, "the resolution", func() bool { return accepted.Resolve(s.ctx, "bill", pawl.ResolveAgain()) == nil })
-	wantResult(s, accepted, "500")
+	s.wantNumber(accepted, 500)
 
 	stop()
 	s.deployed(billing[couponQuote]())
 	_ = continued.Retry(s.ctx) // The execution may have finished already.
-	wantResult(s, continued, "400")
+	s.wantNumber(continued, 400)
 	resp, err := s.Client.Executions().Get(s.ctx, &apiv1.GetExecutionRequest{ExecutionId: continued.ID, Tasks: true})
 	s.must(err)
 	for _, task := range resp.Tasks {
@@ -102,7 +109,7 @@ func TestPartialModelOfARemoteResultKeepsWorking(t *testing.T) {
 		return q.Total + q.Fee, err
 	})
 	s.deployed(caller)
-	wantResult(s, start(s, caller, 0), "800")
+	s.wantNumber(start(s, caller, 0), 800)
 }
 
 func TestOldClientIsCheckedAfterManyDeclarations(t *testing.T) {
@@ -124,7 +131,7 @@ func TestOldClientIsCheckedAfterManyDeclarations(t *testing.T) {
 		s.must(err)
 		return e
 	}
-	wantResult(s, send(map[string]any{"total": 800, "email": "a@example.com", "never_declared": 1}), "800")
+	s.wantNumber(send(map[string]any{"total": 800, "email": "a@example.com", "never_declared": 1}), 800)
 	s.untilStall(send(map[string]any{"total": 800, "discount": 300}), "the field discount, and rebate is missing")
 }
 
@@ -159,7 +166,7 @@ func TestNewOptionalFieldKeepsTheOrderAndTheKeysOfCalls(t *testing.T) {
 		stop = s.deployed(noted...)
 		s.must(e.Signal(s.ctx, "go", 0))
 	}
-	wantResult(s, e, "123423523")
+	s.wantNumber(e, 123423523)
 	sdktest.AssertSame(t, sdktest.Record(s.Cluster, e), pawl.ReplayOnly(noted...))
 }
 
@@ -229,7 +236,7 @@ func TestUnreadableSignalIsKept(t *testing.T) {
 			t.Errorf("the repeated key is no duplicate: %v", err)
 		}
 		s.must(e.Signal(s.ctx, "shipped", "P999"))
-		wantResult(s, e, "9")
+		s.wantNumber(e, 9)
 		if r := s.reasonOf(e, "unreadable_signal"); r != nil {
 			t.Errorf("got the reason %q after the fix", r.Text)
 		}
@@ -238,9 +245,9 @@ func TestUnreadableSignalIsKept(t *testing.T) {
 		s := newSite(t, 1)
 		e, _ := s.unreadableShipment(1, unhandled)
 		s.must(errorOf(e.SignalWithKey(s.ctx, "shipped", "k", 1234)))
-		wantResult(s, e, "4")
+		s.wantNumber(e, 4)
 	})
-	for name, want := range map[string]string{"fix": "2", "valid signal": "4", "operator": "arrived in time", "cancellation": "canceled"} {
+	for name, want := range map[string]string{"fix": "2 <nil>", "valid signal": "4 <nil>", "decision": "arrived in time", "cancellation": "canceled"} {
 		t.Run("the timeout stalls until a "+name, func(t *testing.T) {
 			s := newSite(t, 1)
 			e, stop := s.unreadableShipment(1, unhandled)
@@ -253,12 +260,14 @@ func TestUnreadableSignalIsKept(t *testing.T) {
 				s.must(e.Retry(s.ctx))
 			case "valid signal":
 				s.must(e.Signal(s.ctx, "shipped", 1234))
-			case "operator":
+			case "decision":
 				testwait.Until(t, "the resolution", func() bool { return e.Resolve(s.ctx, "shipped", pawl.ResolveError("")) == nil })
 			default:
 				s.must(e.Cancel(s.ctx, ""))
 			}
-			wantResult(s, e, want)
+			if got := fmt.Sprint(e.Wait(s.ctx)); !strings.Contains(got, want) {
+				t.Errorf("got %s, want %s", got, want)
+			}
 		})
 	}
 	// These programs of 0.6.0 expect invalid signals.
@@ -275,7 +284,7 @@ func TestUnreadableSignalIsKept(t *testing.T) {
 				return err
 			})
 			s.Skip(7 * time.Hour)
-			wantResult(s, e, "-1")
+			s.wantNumber(e, -1)
 			s.untilReason(e, "unreadable_signal")
 		})
 	}
@@ -306,7 +315,7 @@ func TestOperatorsResultIsChecked(t *testing.T) {
 	s.must(e.Resolve(s.ctx, "parked_quote", pawl.ResolveResult(map[string]any{"total": "800", "discount": 300})))
 	call := s.untilReason(e, "supplied_result").Remedy.CallId
 	s.must(e.Resolve(s.ctx, call, pawl.ResolveResult(storedQuote)))
-	wantResult(s, e, "500")
+	s.wantNumber(e, 500)
 }
 
 func TestCheckFindsARemovedCall(t *testing.T) {

@@ -5956,7 +5956,7 @@ type WaitReason struct {
 	// members, never, iteration, child, timer, signal, update, message, webhook,
 	// calls, stalled, unread_messages, failure_workflow, canceling, compensating, kept_signals,
 	// breaker, retry_after, debounce, hold, start_delay, request, callback_url, entity, unknown_outcome,
-	// remaining_effects.
+	// remaining_effects, unreadable_signal, supplied_result.
 	Kind string `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`
 	// A human-readable explanation.
 	Text string `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
@@ -5978,7 +5978,7 @@ type WaitReason struct {
 	// The policy that causes the wait, and the key in it.
 	Policy string `protobuf:"bytes,12,opt,name=policy,proto3" json:"policy,omitempty"`
 	Key    string `protobuf:"bytes,13,opt,name=key,proto3" json:"key,omitempty"`
-	// Set for the kinds stalled and unknown_outcome in a forward-only execution.
+	// Set for the kinds stalled, unknown_outcome and supplied_result in a forward-only execution.
 	Remedy *Remedy `protobuf:"bytes,75,opt,name=remedy,proto3" json:"remedy,omitempty"`
 	// NewCall.location of the waiting call. It refers to the code that first made the call.
 	Location string `protobuf:"bytes,76,opt,name=location,proto3" json:"location,omitempty"`
