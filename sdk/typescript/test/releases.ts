@@ -57,6 +57,7 @@ export class Site {
       site.client.close()
       await sandbox.stop()
     })
+    await until(async () => (await site.client.api.functions.features()).features.includes('forward_only'))
     return site
   }
 
