@@ -36,7 +36,7 @@ type Bulk struct {
 	Steps               []string // BulkRetry
 	Build               string   // of each repair
 	Drain               bool     // BulkUpgrade
-	Once                bool     // BulkCancel
+	Once, Final         bool     // BulkCancel
 }
 
 // BulkVerb is what Bulk does. Numbers are stored.
@@ -88,7 +88,7 @@ func (c *Bulk) CommandFor(id types.ExecID) Body {
 	case BulkDecide:
 		return &Decide{Exec: id}
 	case BulkCancel:
-		return &CancelExecution{Exec: id, Reason: c.Reason, Once: c.Once}
+		return &CancelExecution{Exec: id, Reason: c.Reason, Once: c.Once, Final: c.Final}
 	case BulkUpgrade:
 		return &UpgradeExecution{Exec: id, Version: c.Version, Drain: c.Drain, Output: c.Output, Input: c.Input, Build: c.Build, Confirmation: c.confirmationOf(id)}
 	}
@@ -96,6 +96,9 @@ func (c *Bulk) CommandFor(id types.ExecID) Body {
 }
 
 func (c *Bulk) feature() *Feature {
+	if c.Final {
+		return featureFinalCancel
+	}
 	if c.Once {
 		return featureCancelOnce
 	}
@@ -147,6 +150,7 @@ func (c *Bulk) fields(f *store.Codec) {
 	store.Str(f, 170, &c.Build)
 	f.Flag(171, &c.Drain)
 	f.Flag(172, &c.Once)
+	f.Flag(173, &c.Final)
 }
 
 func (c *Bulk) validate() *Rejection {
@@ -155,6 +159,8 @@ func (c *Bulk) validate() *Rejection {
 		return BadField("verb", "is not known")
 	case c.Once && c.Verb != BulkCancel:
 		return BadField("once", "is allowed only for CANCEL")
+	case c.Final && (c.Verb != BulkCancel || c.Once):
+		return BadField("final", "is allowed only for CANCEL, and not with once")
 	case len(c.IDs) == 0:
 		return BadField("ids", "must not be empty")
 	case len(c.IDs) > MaxBulk:

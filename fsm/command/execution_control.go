@@ -31,9 +31,17 @@ type CancelExecution struct {
 	Tool string
 	// Once makes the command do nothing if the execution was already canceled.
 	Once bool
+	// Final lets the execution's functions make only shielded calls, and compensates however they end.
+	Final bool
 }
 
+// CancellationsCanBeFinal is the State version from which a cancellation may be final, and caught ones are counted.
+const CancellationsCanBeFinal = Version20
+
 func (c *CancelExecution) feature() *Feature {
+	if c.Final {
+		return featureFinalCancel
+	}
 	if c.Once {
 		return featureCancelOnce
 	}
@@ -49,9 +57,13 @@ func (c *CancelExecution) fields(f *store.Codec) {
 	f.Flag(3, &c.Force)
 	store.Str(f, 90, &c.Tool)
 	f.Flag(91, &c.Once)
+	f.Flag(92, &c.Final)
 }
 
 func (c *CancelExecution) validate() *Rejection {
+	if c.Final && (c.Force || c.Once) {
+		return BadField("final", "cannot be combined with force or once")
+	}
 	return FirstRejection(checkExec("execution", c.Exec), checkText("reason", c.Reason), CheckName("tool", c.Tool, false))
 }
 

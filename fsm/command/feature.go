@@ -134,5 +134,8 @@ var featureBlockedWorkers = &Feature{ReturnsRestartPollTimeouts, "blocked worker
 
 var featureCancelOnce = &Feature{Version20, "once is unavailable until all nodes are upgraded"}
 
+// featureFinalCancel covers CancelExecution.Final and Bulk.Final.
+var featureFinalCancel = &Feature{CancellationsCanBeFinal, "final is unavailable until all nodes are upgraded"}
+
 // FeatureKeepKeys covers HoldKey.KeepKeys.
 var FeatureKeepKeys = &Feature{Version20, "keep_keys is unavailable until all nodes are upgraded"}

@@ -120,7 +120,7 @@ func (c *AdvanceFunction) Delivered() uint32 {
 var featureMessageOrder = &Feature{Version19, "the code order of messages is unavailable until all nodes are upgraded"}
 
 func (c *AdvanceFunction) feature() *Feature {
-	if c.AnyCall(func(call *Call) bool { return call.Expected != "" }) {
+	if c.AnyCall(func(call *Call) bool { return call.Expected != "" || call.ReadOnly || call.Corrects() }) {
 		return featurePayloadFields
 	}
 	if c.Rules == Rules06 {
@@ -229,6 +229,9 @@ func (c *AdvanceFunction) validate() *Rejection {
 		}
 		if c.Calls[i].RaiseErrors && c.Rules != Rules06 {
 			return BadField("calls.raise_errors", "requires the rules V0_6")
+		}
+		if (c.Calls[i].ReadOnly || c.Calls[i].Corrects()) && c.Rules != Rules06 {
+			return BadField("calls", "read_only, and replaces in a STEP or a TASK, require the rules V0_6")
 		}
 		if c.Calls[i].Location != "" && c.Rules != Rules06 {
 			return BadField("calls.location", "requires the rules V0_6")

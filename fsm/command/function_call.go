@@ -28,7 +28,8 @@ type Call struct {
 	Shielded, Interrupted bool
 	// CompensatedBy names the step or definition that undoes this step or child, with the same input.
 	CompensatedBy string
-	// Replaces is set in a registration. It is the reference name of a call whose CompensatedBy no longer applies.
+	// Replaces is the reference name of an earlier call. In a registration, that call's CompensatedBy no longer applies.
+	// In a step or a task, that call has had no effect, and this one corrects its arguments.
 	Replaces string
 	// Delta replaces Input; see View.EncodeDeltas.
 	Delta *Delta
@@ -66,6 +67,8 @@ type Call struct {
 	Location string
 	// Expected is the declaration of the type that a forward-only function expects from a signal or a callback. It may be empty.
 	Expected string
+	// ReadOnly means that the step of a forward-only function has no effect.
+	ReadOnly bool
 }
 
 // MayShare reports whether the input of the call is for a worker. State itself interprets the inputs of other calls.
@@ -133,6 +136,9 @@ func (c *Call) IsTrueGuard() bool {
 	return c.Kind == def.CallValue && strings.HasPrefix(c.Name, "since.") && strings.Contains(string(c.Input), "true")
 }
 
+// Corrects reports whether the call replaces a step or a task that had wrong arguments.
+func (c *Call) Corrects() bool { return c.Replaces != "" && IsStepKind(c.Kind) }
+
 // IsPossibleRepeat reports whether the call may repeat the work of an unused call.
 func (c *Call) IsPossibleRepeat() bool { return c.MayRepeat != "" }
 
@@ -172,6 +178,7 @@ func (c *Call) Fields(f *store.Codec) {
 	f.Flag(200, &c.RaiseErrors)
 	store.Str(f, 201, &c.Location)
 	store.Str(f, 202, &c.Expected)
+	f.Flag(203, &c.ReadOnly)
 }
 
 // Validate checks the fields of the call, and that its kind allows them.
@@ -189,8 +196,10 @@ func (c *Call) Validate() *Rejection {
 		return BadField("calls.compensated_by", "is allowed only for a STEP or a CHILD that is not a compensation")
 	case c.CompensatedBy != "" && c.Kind == def.CallStep && reservedStep(c.CompensatedBy):
 		return BadField("calls.compensated_by", "the step name ", Quote(Truncate(c.CompensatedBy)), " is reserved for the server")
-	case c.Replaces != "" && c.Kind != def.CallCompensation:
-		return BadField("calls.replaces", "is allowed only for the kind COMPENSATION")
+	case c.Replaces != "" && c.Kind != def.CallCompensation && !c.Corrects():
+		return BadField("calls.replaces", "is allowed only for the kinds COMPENSATION, STEP and TASK")
+	case c.ReadOnly && (!IsStepKind(c.Kind) || c.Compensation || c.CompensatedBy != ""):
+		return BadField("calls.read_only", "is allowed only for a STEP or a TASK that neither is nor has a compensation")
 	case c.Version < 0:
 		return BadField("calls.version", "must be 0 for the latest, or above")
 	case c.Millis < 0 || c.Millis > maxCallWait || c.Until < 0 || c.Until > maxCallWait:

@@ -125,7 +125,7 @@ var Table = [...]Declaration{
 	161: {empty[DeleteEntity], InNamespace, FeatureInteraction, urgent, NoGrowth, NoTasks, NotMasked, Audit{OfTarget, "entity.delete"}},
 
 	170: {empty[ResolveParked], InNamespace, FeatureRepairs, urgent, FinishesWork, NoTasks, NotMasked, Audit{OfTarget, ActionByFields}},
-	171: {empty[ResolveCall], InNamespace, FeatureForwardOnly, urgent, FinishesWork, NoTasks, NotMasked, Audit{OfExecution, "execution.resolve"}},
+	171: {empty[ResolveCall], InNamespace, FeatureByFields, urgent, FinishesWork, NoTasks, NotMasked, Audit{OfExecution, "execution.resolve"}},
 
 	180: {empty[RegisterBuild], InNamespace, FeatureByFields, normal, AddsMetadata, NoTasks, NotMasked, Audit{OfTarget, "build.register"}},
 	181: {empty[PromoteBuild], InNamespace, FeatureByFields, urgent, AddsMetadata, NoTasks, NotMasked, Audit{OfTarget, "build.promote"}},

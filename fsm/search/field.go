@@ -70,6 +70,7 @@ const (
 	UndeliveredCalls
 	Build
 	StalledAt
+	CaughtCancellations
 )
 
 // isTime reports whether the values of a field are times.
@@ -97,6 +98,7 @@ var Executions = []Named{
 	{"stalled", Stalled, OfText}, {"parkedCalls", ParkedCalls, OfNumber}, {"failedCompensations", FailedCompensations, OfNumber},
 	{"unknownOutcomes", UnknownOutcomes, OfNumber}, {"assumedRetries", AssumedRetries, OfNumber}, {"differentInputs", DifferentInputs, OfNumber},
 	{"remainingEffects", RemainingEffects, OfNumber}, {"undeliveredCalls", UndeliveredCalls, OfNumber}, {"build", Build, OfText}, {"stalledAt", StalledAt, OfText},
+	{"caughtCancellations", CaughtCancellations, OfNumber},
 	{"def", WorkflowType, OfText}, {"started", Start, OfNumber}, {"ended", End, OfNumber},
 }
 

@@ -25,7 +25,8 @@ func (c *Condition) RequiresStall() bool { return c.Field.isStall() && c.Require
 
 // isProblemCount reports whether f is a problem field that a finished execution keeps.
 func (f Field) isProblemCount() bool {
-	return f == FailedCompensations || f == UnknownOutcomes || f == AssumedRetries || f == DifferentInputs || f == RemainingEffects || f == UndeliveredCalls
+	return f == FailedCompensations || f == UnknownOutcomes || f == AssumedRetries || f == DifferentInputs || f == RemainingEffects || f == UndeliveredCalls ||
+		f == CaughtCancellations
 }
 
 // Bool returns the value of a field that is true or false.

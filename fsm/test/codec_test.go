@@ -326,7 +326,7 @@ func TestBytesOfRecordsAreForEver(t *testing.T) {
 	for file, state := range map[string]*state.State{"records16_requests.golden": livedRequests(t), "records18_parked.golden": livedParkedCalls(t),
 		"records18_keys.golden": livedKeys(t), "records18_builds.golden": livedBuilds(t), "records19_programs.golden": livedPrograms(t),
 		"records20_fields.golden": livedFields(t),
-		"records.golden": lived(t).a, "records13.golden": f.a, "records14.golden": secrets.a, "records15.golden": declared.a,
+		"records.golden":          lived(t).a, "records13.golden": f.a, "records14.golden": secrets.a, "records15.golden": declared.a,
 		"records16_entities.golden": livedEntities(t), "records16_calls.golden": livedCallOptions(t), "records17_tools.golden": livedTools(t)} {
 		var lines []string
 		for table := range view.Snapshot(state).Tables() {

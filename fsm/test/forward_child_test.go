@@ -105,7 +105,7 @@ func TestForwardChildWaitsForItsDeployment(t *testing.T) {
 		for range 8 {
 			f.tick(480_000)
 		}
-		f.wantStalledStep(true)
+		f.wantStalledCall(true)
 		f.must(registerDurable("later"))
 		f.tick(480_000)
 		if f.next("later"); f.execution(f.id).Stalled {

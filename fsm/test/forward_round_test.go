@@ -23,7 +23,7 @@ func newDunningRun(t *testing.T, first command.Call) (durableRun, command.Leased
 
 func TestForwardRoundParksTheRepeatOfAnUnknownOutcome(t *testing.T) {
 	payment := func(key string, digest uint64) command.Call {
-		return command.Call{Kind: def.CallStep, Ref: "pay", Name: "pay", Key: key, Digest: digest}
+		return command.Call{Kind: def.CallStep, Ref: "pay", Name: "pay", Key: key, Digest: digest, Input: fmt.Appendf(nil, `{"n":%d}`, digest)}
 	}
 	for name, x := range map[string]struct {
 		first, second command.Call
@@ -93,7 +93,7 @@ func TestForwardRoundNeverDropsAnUnknownOutcome(t *testing.T) {
 	f.restoreEvery = 1000
 	for i := range state.MaxListedCalls {
 		c := raising(localStep(fmt.Sprint("pay__", i)))
-		c.Digest = uint64(i + 1)
+		c.Digest, c.Input = uint64(i+1), fmt.Appendf(nil, `{"n":%d}`, i)
 		f.failLease(f.runs(c), false)
 	}
 	wantRejected(t, f.tries(command.AdvanceFunction{Then: command.ThenContinue}), command.Conflict, "unknown outcome")

@@ -125,11 +125,11 @@ func (f durableRun) wantRemedy(kind string, retry bool, want ...command.Resoluti
 	f.t.Helper()
 	f.load(f.id)
 	reasons := f.explain(f.id).Reasons
-	i := slices.IndexFunc(reasons, func(r explain.Reason) bool { return r.Kind == kind })
+	i := slices.IndexFunc(reasons, func(r explain.Reason) bool { return r.Kind == kind && r.Remedy != nil })
 	if i < 0 || reasons[i].Remedy.Retry != retry || !slices.Equal(reasons[i].Remedy.Actions, want) {
 		f.t.Fatalf("got %q, want a reason %s with retry %t and the actions %v", f.explanation(), kind, retry, want)
 	}
-	for action := command.ResolveResult; action <= command.ResolveNewWork; action++ {
+	for action := command.ResolveResult; action <= command.ResolveAbandon; action++ {
 		c := resolutionOf(reasons[i].Task.Exec, reasons[i].Remedy.CallID.String(), action)
 		if res, err := view.DryRun(view.Snapshot(f.a), f.past, c); err != nil || (res.Rejection == nil) != slices.Contains(want, action) {
 			f.t.Fatalf("%s: got %v and %v, want only the actions %v", action.Flag(), res.Rejection, err, want)
@@ -139,6 +139,12 @@ func (f durableRun) wantRemedy(kind string, retry bool, want ...command.Resoluti
 }
 
 func (f durableRun) wantStalledStep(retry bool) explain.Reason {
+	f.t.Helper()
+	return f.wantRemedy(explain.WhyStalled, retry, command.ResolveResult, command.ResolveError, command.ResolveAgain, command.ResolveNotHappened)
+}
+
+// wantStalledCall is wantStalledStep for a call whose arguments the code cannot correct.
+func (f durableRun) wantStalledCall(retry bool) explain.Reason {
 	f.t.Helper()
 	return f.wantRemedy(explain.WhyStalled, retry, command.ResolveResult, command.ResolveError, command.ResolveAgain)
 }
@@ -170,10 +176,10 @@ func TestForwardErrorWaitsForADayAndIsThenParked(t *testing.T) {
 	if r := f.wantStalledStep(true); r.Count != 6 || r.Until == 0 || string(r.Remedy.Error) != `{"type":"Outage"}` {
 		t.Fatalf("got %+v, want six failures, the next attempt and the error", r)
 	}
-	if f.keepsFailing("ship", 173); f.a.Tasks.Len() != tasks || f.execution(f.id).ParkedCalls != 0 {
+	if f.keepsFailing("ship", 166); f.a.Tasks.Len() != tasks || f.execution(f.id).ParkedCalls != 0 {
 		t.Fatalf("got %d tasks, want %d and no parked call", f.a.Tasks.Len(), tasks)
 	}
-	f.keepsFailing("ship", 1)
+	f.keepsFailing("ship", 1) // 23 hours have 172.5 of its delays.
 	f.tick(parkedDay)
 	f.wantEmptyQueue("ship")
 	f.wantEmptyQueue("undo")
@@ -281,7 +287,7 @@ func TestForwardCompensationIsParkedAndOlderOnesWait(t *testing.T) {
 	f.ends(command.ThenFail)
 	l := f.mustPoll("undo")
 	f.failLease(l, true)
-	f.wantStalledStep(true)
+	f.wantStalledCall(true)
 	f.wantEmptyQueue("undo")
 	if got := view.Snapshot(f.a).CancelObstacle(f.id); !strings.Contains(got, `"undo"`) {
 		t.Fatalf("got the warning %q, want the parked call", got)
@@ -375,8 +381,11 @@ func TestForwardCallGetsNoOutcomeWhileATimedOutAttemptMayRun(t *testing.T) {
 				t.Fatalf("got %q, want the end of the lease instead of a refused command", r.Text)
 			}
 			f.wantConflict(&command.ResolveParked{Action: command.FailParked, Exec: f.id, Ref: step})
-			f.tick(4000)
-			f.wantStalledStep(false)
+			if f.tick(4000); step == "undo" {
+				f.wantStalledCall(false)
+			} else {
+				f.wantStalledStep(false)
+			}
 		})
 	}
 }

@@ -96,6 +96,7 @@ func (c *chaos) followRemedy() {
 			}
 			for _, action := range r.Remedy.Actions {
 				b := resolutionOf(r.Task.Exec, r.Remedy.CallID.String(), action)
+				b.Confirmed = action == command.ResolveNotHappened
 				if rej := view.TryCommand(v.Shelf(), b).Rejection; rej != nil && rej.Code != command.Busy {
 					c.t.Fatalf("index %d: the remedy %+v was refused: %v", c.index, b, rej)
 				}

@@ -37,6 +37,10 @@ func fireTask(s *state.State, id types.TaskID) {
 		switch {
 		case d.What == dispatch.DueReady:
 			flow.FireReady(s, e, t, n)
+		case d.What == dispatch.DueRetries:
+			r := flow.Enter(s, e)
+			flow.ParkWaitingRetry(s, r, t)
+			flow.Leave(s, r)
 		case d.What == dispatch.DueLease && t.Grants < state.MaxTries:
 			flow.TakeBackLease(s, t)
 		case d.What == dispatch.DueLease && t.Job != state.JobNone:

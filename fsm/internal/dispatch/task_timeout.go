@@ -30,6 +30,7 @@ const (
 	DueAnswer     // the last assignment of a HUMAN task is over
 	DueShortLease // the worker did not renew its short lease
 	DueProgress   // the worker reported no progress
+	DueRetries    // the default retries of a forward-only step are over
 )
 
 // Deadlines lists the limits that hold for a record where it is, in the order in which
@@ -42,6 +43,11 @@ func Deadlines(s *state.State, t *state.Task, n *def.Node, tt *def.TaskType) (li
 		effective := PostponeTask(s, t, Deadline{At: at, What: what})
 		list[count] = Deadline{At: effective, What: what, Postponed: effective > at}
 		count++
+	}
+	if t.Retry > 0 && t.Status == types.TaskStatusScheduled && t.Job == state.JobNone && (t.Place == state.PlaceReady || t.Place == state.PlaceDelayed) {
+		if at := EndOfDefaultRetries(s, t, tt); at != 0 { // No outage postpones it, because a provider's clock keeps running.
+			list[0], count = Deadline{At: at, What: DueRetries}, 1
+		}
 	}
 	enforced := tt.TimeoutPolicy != def.AlertOnly
 	if tt.TotalTimeout > 0 && enforced {
@@ -74,7 +80,10 @@ func Deadlines(s *state.State, t *state.Task, n *def.Node, tt *def.TaskType) (li
 			add(at, DueProgress)
 		}
 	case state.PlaceDelayed, state.PlaceWaiting:
-		if t.Ready > 0 && (t.Place == state.PlaceDelayed || n.Kind == def.Wait) {
+		if t.Ready > 0 && t.Place == state.PlaceWaiting && n.Called.Receives() {
+			at, _ := WaitDeadline(s, t)
+			add(at, DueReady)
+		} else if t.Ready > 0 && (t.Place == state.PlaceDelayed || n.Kind == def.Wait) {
 			add(t.Ready, DueReady)
 		} else if t.Ready > 0 && n.Kind == def.Human {
 			add(t.Ready, DueAnswer)

@@ -42,6 +42,9 @@ func ArmTask(s *state.State, t *state.Task) {
 	}
 	DisarmTask(s, t)
 	t = s.Tasks.Mut(t)
+	if n.Called == def.CallCallback && t.Place == state.PlaceWaiting && t.Ready != 0 { // It must not time out before its next check; see WaitDeadline.
+		t.Ready = max(t.Ready, first)
+	}
 	t.Due = NextDue(s, first)
 	s.Due.Put(t.Due, state.Owner{Kind: ownerTask, Task: t.ID})
 }

@@ -109,7 +109,7 @@ type Attempt struct {
 // Dispatch describes how far a call has progressed outside its execution.
 type Dispatch struct {
 	Started     bool // the attempt or an earlier one has run
-	Pure        bool // the task only evaluates an expression
+	Pure        bool // the task only evaluates an expression, or its step is read-only
 	HasChild    bool // the attempt has a child
 	RequestRead bool // that child is a request that its target has read
 }

@@ -226,12 +226,7 @@ func (x *Explainer) Notes(e *state.Execution) {
 	} else {
 		x.unknownOutcomes(e)
 	}
-	if e.Function != nil && e.Canceled() {
-		x.add(Reason{Kind: WhyCanceling}.saying("The execution was canceled. It ends after its running steps and its compensations.", x.forcedCancelAdvice(e)))
-	} else if e.HasDeferredCancel() && !e.Canceling() {
-		x.say(WhyCanceling, "The cancellation is deferred, because this strict method has an effect without a compensation. ",
-			"The method finishes unless it waits for a timer or a message. `pawl execution cancel --force` interrupts it.")
-	}
+	x.cancellation(e)
 	l := e.Linked()
 	switch {
 	case l.FailureError != "":

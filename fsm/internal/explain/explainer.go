@@ -39,7 +39,7 @@ func (x *Explainer) add(r Reason) {
 	}
 	r.Task, r.Ref, r.Depth = x.at, x.ref, x.depth
 	limit := command.MaxReason
-	if r.Kind == WhyStalled || r.Remedy != nil || r.Kind == WhyRemainingEffects || r.Kind == WhyNoWorker || r.Kind == WhyBehind {
+	if r.Kind == WhyStalled || r.Remedy != nil || r.Kind == WhyRemainingEffects || r.Kind == WhyEarlierError || r.Kind == WhyPreventedCalls || r.Kind == WhyNoWorker || r.Kind == WhyBehind {
 		limit = MaxText
 	}
 	for _, c := range r.Advice { // A command with long names must not be cut off.

@@ -5,6 +5,8 @@ import (
 
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/internal/build"
+	"github.com/pawlhq/pawl/fsm/internal/dispatch"
 	"github.com/pawlhq/pawl/fsm/internal/flow"
 	"github.com/pawlhq/pawl/fsm/internal/function"
 	"github.com/pawlhq/pawl/fsm/internal/render"
@@ -38,7 +40,9 @@ func (x *Explainer) forwardStall(e *state.Execution, t *state.Task) (inBackoff b
 	} else if e.IsCall(t) {
 		r.Text = command.Join(r.Text, " at ", command.Quote(t.Ref))
 	}
-	if t.IsParkedCall() {
+	if function.AwaitsCorrection(x.S, t) {
+		r.Count, r.Names, r.Text = int(t.Retry), []string{t.Ref}, command.Join(r.Text, ", which waits for corrected arguments")
+	} else if t.IsParkedCall() {
 		r.Count, r.Names, r.Text = int(t.Retry), []string{t.Ref}, command.Join(r.Text, ", which waits for an operator")
 	} else if function.IsOverdueWait(x.S, e, t) {
 		r.Names, r.Text = []string{t.Ref}, command.Join(r.Text, ", whose code cannot read a signal")
@@ -77,6 +81,27 @@ func (x *Explainer) remedyOf(e *state.Execution, t *state.Task) *Remedy {
 	return m
 }
 
+// hangingAge is the duration after which an attempt without a timeout may be hanging.
+const hangingAge types.Millis = 60_000
+
+// withAttemptAge adds the age of a forward-only step's leased attempt to its reason, and the remedy if it may be hanging.
+func (x *Explainer) withAttemptAge(e *state.Execution, t *state.Task, r Reason) Reason {
+	age := x.S.Now - t.Start
+	if age >= 1000 {
+		r.Text = command.Join(r.Text, " The attempt has been running for ", dispatch.DurationText(age), ".")
+	}
+	if age < hangingAge || !slices.Contains(function.Resolutions(x.S, e, t), command.ResolveAbandon) {
+		return r
+	}
+	r.Remedy = x.remedyOf(e, t)
+	r.Remedy.Retry, r.Remedy.Error = false, nil
+	if build.TypeOfTask(x.S, t, x.S.NodeOf(e, t.Node)).Timeout == 0 {
+		r.Text = command.Join(r.Text, " The step has no timeout.")
+	}
+	return r.saying(r.Text, r.Remedy.offer("it hangs", command.ResolveAbandon),
+		" Its outcome is then unknown, and a retry has the same idempotency key. The worker may keep running it, so also restart that worker.", x.keyWarning(t))
+}
+
 // verdictRemedy returns the remedy for a call with an unknown outcome.
 func (x *Explainer) verdictRemedy(e *state.Execution, c state.UncertainCall) *Remedy {
 	id := types.TaskID{Exec: e.ID, Serial: c.ID}
@@ -92,13 +117,15 @@ func (x *Explainer) verdictRemedy(e *state.Execution, c state.UncertainCall) *Re
 	return m
 }
 
-// ForwardNotes adds the unreadable signals, the remaining effects and the unknown outcomes of a forward-only execution.
+// ForwardNotes adds the unreadable signals, old errors, remaining effects and unknown outcomes of a forward-only execution.
 func (x *Explainer) ForwardNotes(e *state.Execution) {
 	x.at, x.ref = types.TaskID{Exec: e.ID}, ""
 	x.unreadableSignals(e)
+	x.earlierErrors(e)
 	if e.Status.Terminal() && e.Status != types.Completed {
 		text, refs := function.DescribeEffects(x.S, e)
 		x.add(Reason{Kind: WhyRemainingEffects, Count: len(refs), Names: refs, Text: command.Join("The execution cannot run again; ", text, ".")})
+		x.blockingSteps(e)
 	}
 	for _, c := range function.UnknownOutcomes(e) {
 		if m := x.verdictRemedy(e, c); len(m.Actions) > 0 {

@@ -26,9 +26,7 @@ func (m *Remedy) offer(condition string, action command.Resolution) advice.Text 
 
 // stallDetails returns the sentences that follow the summary of a forward-only execution's stall.
 func (x *Explainer) stallDetails(e *state.Execution, t *state.Task, m *Remedy) (text advice.Text) {
-	if e.Due.At != 0 && !e.Stopping() && !e.Compensating() {
-		text = advice.Join("Its time limit expires", x.in(e.Due.At), ", and it then compensates. ")
-	}
+	text = x.nearestDeadline(e)
 	if !m.Retry && x.S.CallOf(t).Call.Kind == def.CallChild && dispatch.IsMethodName(x.S, m.Name) {
 		text = advice.Join(text, "The entity's state lacks the changes of the unfinished method, and a supplied result does not add them. If you supply one, also correct the state with ",
 			advice.To("entity set", "").If("you have supplied a result"), ". ")
@@ -38,12 +36,58 @@ func (x *Explainer) stallDetails(e *state.Execution, t *state.Task, m *Remedy) (
 		return advice.Join(text, x.buildOfFix(e), overdueAdvice(e, m))
 	case x.S.OptionsOfTask(e, t).Forward.Declined && m.Retry:
 		return advice.Join(text, x.buildOfFix(e), declinedAdvice(m))
+	case function.AwaitsCorrection(x.S, t):
+		return advice.Join(text, x.buildOfFix(e), "It has had no effect, so the code may call it with other arguments. Deploy that code with a current SDK, and run ",
+			state.AdviseRetry(e.ID).If("the cause is fixed"), ".", m.offer("the recorded arguments are right", command.ResolveAgain))
 	case m.Retry:
-		return advice.Join(text, x.buildOfFix(e), x.retryAdvice(e, t, m))
+		return advice.Join(text, x.buildOfFix(e), x.retryAdvice(e, t, m), x.keyWarning(t), m.correctionAdvice())
 	case function.IsParkedRepeat(e, t):
 		return advice.Join(text, x.repeatAdvice(e, t, m))
 	}
-	return advice.Join(text, x.buildOfFix(e), "A retry skips it, because ", function.NeedsPerson(x.S, e, t), ". ", x.decisionAdvice(e, t, m))
+	return advice.Join(text, x.buildOfFix(e), "A retry skips it, because ", function.NeedsPerson(x.S, e, t), ". ", x.decisionAdvice(e, t, m), x.keyWarning(t), m.correctionAdvice())
+}
+
+// nearestDeadline names the deadlines that keep running during a stall: the time limit, and an earlier timeout of a wait.
+func (x *Explainer) nearestDeadline(e *state.Execution) (text advice.Text) {
+	if e.Stopping() || e.Compensating() {
+		return text
+	}
+	var wait *state.Task
+	first := e.Due.At
+	for id := range x.S.Waits.From(types.TaskID{Exec: e.ID}) {
+		if id.Exec != e.ID || !x.spend() {
+			break
+		}
+		t := x.S.TaskAt(e, id.Serial)
+		if at, sender := dispatch.WaitDeadline(x.S, t); x.S.NodeOf(e, t.Node).Called.Receives() && sender == nil && at != 0 && (first == 0 || at < first) {
+			wait, first = t, at
+		}
+	}
+	if wait != nil {
+		text = advice.Join("Its wait ", command.Quote(wait.Ref), " times out", x.in(first), ". ")
+	}
+	if e.Due.At != 0 {
+		text = advice.Join(text, "Its time limit expires", x.in(e.Due.At), ", and it then compensates. ")
+	}
+	return text
+}
+
+// keyWarning returns a sentence if the provider may no longer recognize the next attempt of t as a retry.
+func (x *Explainer) keyWarning(t *state.Task) string {
+	if !dispatch.KeyMayBeForgotten(x.S, t) {
+		return ""
+	}
+	age := x.S.Now - x.S.CallOf(t).Call.Options().Forward.FirstDispatch
+	return command.Join(" Warning: its first attempt was ", dispatch.DurationText(age), " ago, and many providers forget an idempotency key after 24 hours. ",
+		"A retry could then repeat the effect, so ask the provider first.")
+}
+
+// correctionAdvice explains how a failing step gets other arguments.
+func (m *Remedy) correctionAdvice() advice.Text {
+	if !slices.Contains(m.Actions, command.ResolveNotHappened) {
+		return advice.Text{}
+	}
+	return advice.Join(" A fix does not change its recorded arguments.", m.offer("they are wrong and it has had no effect", command.ResolveNotHappened))
 }
 
 // buildOfFix explains how fixed code reaches an execution that is pinned to a build. It is empty for any other.

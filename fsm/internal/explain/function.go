@@ -6,6 +6,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/advice"
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/internal/dispatch"
 	"github.com/pawlhq/pawl/fsm/internal/flow"
 	"github.com/pawlhq/pawl/fsm/internal/function"
 	"github.com/pawlhq/pawl/fsm/internal/state"
@@ -82,23 +83,33 @@ func (x *Explainer) earlierCall(t *state.Task) bool {
 
 // calledWait explains a sleep, or a wait for a signal, of a function.
 func (x *Explainer) calledWait(t *state.Task, signal string) {
-	r := Reason{Kind: WhyTimer, Until: t.Ready, Text: command.Join("The function sleeps. The timer fires", x.in(t.Ready), ".")}
 	if signal != "" {
-		r.Kind, r.Names = WhySignal, []string{signal}
-		r.Text = command.Join("The function is waiting for the signal ", command.Quote(signal), ". Send it with `pawl execution signal`.")
-		if t.Ready != 0 {
-			r.Text = command.Join(r.Text, " The wait times out", x.in(t.Ready), ".")
-		}
+		x.addTimedWait(t, Reason{Kind: WhySignal, Names: []string{signal},
+			Text: command.Join("The function is waiting for the signal ", command.Quote(signal), ". Send it with `pawl execution signal`.")})
+		return
 	}
-	x.add(r)
+	x.add(Reason{Kind: WhyTimer, Until: t.Ready, Text: command.Join("The function sleeps. The timer fires", x.in(t.Ready), ".")})
 	if t.Ready != 0 {
 		x.due(t.Ready)
 	}
 }
 
+// addTimedWait adds the reason of a wait for data, with its timeout if it has one.
+func (x *Explainer) addTimedWait(t *state.Task, r Reason) {
+	switch at, sender := dispatch.WaitDeadline(x.S, t); {
+	case sender != nil:
+		r.Text = command.Join(r.Text, " Its timeout stands still until ", command.Quote(sender.Ref), " can send the URL.")
+	case at != 0:
+		r.Until, r.Text = at, command.Join(r.Text, " The wait times out", x.in(at), ".")
+	}
+	if x.add(r); r.Until != 0 {
+		x.due(r.Until)
+	}
+}
+
 // reception explains a function's wait for a request or a callback.
 func (x *Explainer) reception(t *state.Task, n *def.Node) {
-	r := Reason{Kind: WhyRequest, Until: t.Ready, Names: []string{n.Name},
+	r := Reason{Kind: WhyRequest, Names: []string{n.Name},
 		Text: command.Join("The function is waiting for the request ", command.Quote(n.Name), ". Send it with `pawl execution request`.")}
 	if c := x.S.CallOf(t).Call.Reception; n.Called == def.CallCallback {
 		r.Kind, r.Names, r.Count = WhyCallbackURL, []string{t.Ref}, len(c.Tokens)
@@ -108,13 +119,7 @@ func (x *Explainer) reception(t *state.Task, n *def.Node) {
 			r.Text = command.Join(r.Text, " The last body was rejected: ", c.Rejections[last].Reason, ".")
 		}
 	}
-	if t.Ready == 0 {
-		x.add(r)
-		return
-	}
-	r.Text = command.Join(r.Text, " The wait times out", x.in(t.Ready), ".")
-	x.add(r)
-	x.due(t.Ready)
+	x.addTimedWait(t, r)
 }
 
 // request explains the step of a request.

@@ -119,6 +119,10 @@ const (
 	WhyRemainingEffects = "remaining_effects" // it is forward-only, and has ended without success
 	WhyUnreadableSignal = "unreadable_signal" // it is forward-only, and its code could not read a signal
 	WhySuppliedResult   = "supplied_result"   // it has stalled after an operator's result, which can still be replaced
+	WhyEarlierError     = "earlier_error"     // a keyed call has received the error of an earlier execution
+	WhyBlockingStep     = "blocking_step"     // a completed step keeps a keyed call from replacing it
+	WhyPreventedCalls   = "prevented_calls"   // a final cancellation has kept calls from running
+	WhyCaughtCancel     = "caught_cancel"     // it is forward-only, and has continued after a cancellation
 )
 
 // The kinds of reasons for requests and callbacks.

@@ -114,7 +114,7 @@ func (x *Explainer) delayed(t *state.Task) {
 	}
 	r.Text = command.Join(r.Text, x.in(t.Ready), ".")
 	if t.InRetryDelay() && x.S.ExecOf(t).ForwardOnly() {
-		r = r.withParts(TextParts{Summary: r.Text, LastError: t.Reason, HasRun: true}, advice.Join(state.AdviseRetry(t.ID.Exec).If("the delay should end"), " ends the delay."))
+		r = r.withParts(TextParts{Summary: r.Text, LastError: t.Reason, HasRun: true}, advice.Join(state.AdviseRetry(t.ID.Exec).If("the delay should end"), " ends the delay.", x.keyWarning(t)))
 	} else if t.InRetryDelay() {
 		r.Text = command.Join(r.Text, " `pawl execution retry-now` ends the delay.")
 	}
@@ -135,6 +135,9 @@ func (x *Explainer) leased(e *state.Execution, t *state.Task) {
 		r.Text = command.Join(r.Text, " ", what, x.in(at), ".")
 	case t.Due.At == 0 && !x.overdue(t.ID):
 		r.Text = command.Join(r.Text, " The task has no timeout.")
+	}
+	if e.ForwardOnly() && e.IsCall(t) {
+		r = x.withAttemptAge(e, t, r)
 	}
 	x.add(r)
 	if at != 0 {

@@ -15,8 +15,8 @@ import (
 const (
 	// StallingFailures is the number of failures from which a call is stalled, and its attempts share one task.
 	StallingFailures = 6
-	// A call without its own limit is parked after retryPeriod. It also gets minWaitingRetries, because it may have spent
-	// that time in a queue.
+	// A call that no worker has received is parked after retryPeriod, unless it has its own limit. It also gets
+	// minWaitingRetries, because it may have spent that time in a queue. See also dispatch.EndOfDefaultRetries.
 	retryPeriod       types.Millis = 24 * 3_600_000
 	minWaitingRetries              = 20
 )
@@ -79,6 +79,7 @@ func retryOrPark(s *state.State, r *state.Run, t *state.Task, n *def.Node) {
 		}
 		noteCompensatingChild(s, r.E, t)
 	}
+	noteFirstDispatch(s, r.E, t, n)
 	switch tt := WaitingSettings(s, t, n); {
 	case s.CallOf(t).Call.Options().Forward.MustPark:
 		ChangeForwardCall(s, t, func(x *state.ForwardCall) { x.MustPark = false })
@@ -93,6 +94,28 @@ func retryOrPark(s *state.State, r *state.Run, t *state.Task, n *def.Node) {
 	default:
 		retryInPlace(s, r, t, n, tt)
 	}
+}
+
+// noteFirstDispatch records when a step whose attempt t has failed was first dispatched.
+func noteFirstDispatch(s *state.State, e *state.Execution, t *state.Task, n *def.Node) {
+	if !command.IsStepKind(n.Called) || s.OptionsOfTask(e, t).Forward.FirstDispatch != 0 || !s.Since(command.StallsHaveExits) || !DispatchFacts(s, e, t).Started {
+		return
+	}
+	at := t.Start
+	if at == 0 || FollowsUnansweredAttempt(s, e, t) { // The call has already failed before that version.
+		at = s.TaskAt(e, t.Node.Fragment).FirstScheduled
+	}
+	ChangeForwardCall(s, t, func(x *state.ForwardCall) { x.FirstDispatch = at })
+}
+
+// ParkWaitingRetry parks a further attempt that is queued or delayed. It keeps the call's last error.
+func ParkWaitingRetry(s *state.State, r *state.Run, t *state.Task) {
+	t = s.Tasks.Mut(t)
+	dispatch.LeavePlace(s, t)
+	dispatch.DisarmTask(s, t)
+	t.Place, t.Ready, t.Callback, t.Last, t.Updated = state.PlaceWaiting, 0, 0, 0, s.Now
+	ListParkedCall(s, r, t)
+	EmitTask(s, command.TaskProgressed, t)
 }
 
 // WaitingSettings returns the retry settings of a call that waits after its errors.
@@ -113,6 +136,9 @@ func mayRetryWaiting(s *state.State, e *state.Execution, t *state.Task, n *def.N
 		return false
 	case tt.SetsRetryCount || tt.TotalTimeout > 0:
 		return !totalUsedUp(s, t, tt) && hasAttemptLeft(s, e, t, n, tt)
+	}
+	if end := dispatch.EndOfDefaultRetries(s, t, tt); end != 0 {
+		return s.Now < end
 	}
 	return s.Now < t.FirstScheduled+retryPeriod || dispatch.RetriesUsed(s, e, t) < minWaitingRetries
 }

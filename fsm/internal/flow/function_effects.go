@@ -102,7 +102,7 @@ func executionFacts(s *state.State, e *state.Execution) effects.Execution {
 
 // DispatchFacts returns the facts that package effects needs about the dispatch of t and its earlier attempts.
 func DispatchFacts(s *state.State, e *state.Execution, t *state.Task) effects.Dispatch {
-	d := effects.Dispatch{Pure: state.MayNeedJob(s.NodeOf(e, t.Node).Kind), HasChild: !t.Child.IsZero(), RequestRead: sentReadRequest(s, t)}
+	d := effects.Dispatch{Pure: state.MayNeedJob(s.NodeOf(e, t.Node).Kind) || s.OptionsOfTask(e, t).Forward.ReadOnly, HasChild: !t.Child.IsZero(), RequestRead: sentReadRequest(s, t)}
 	for ok := true; ok; t, ok = s.Tasks.Get(types.TaskID{Exec: e.ID, Serial: t.RetriedOf}) {
 		if d.Started = MayHaveEffect(s, e, t); d.Started {
 			break

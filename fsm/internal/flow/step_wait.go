@@ -103,11 +103,14 @@ const maxCallback = 1<<31 - 1
 
 // beginCalledWait starts the timer of a sleep or of a wait for a signal, whose deadline is already set.
 func beginCalledWait(s *state.State, r *state.Run, t *state.Task, n *def.Node) {
-	if t.Ready != 0 && t.Ready <= s.Now {
-		EndWait(s, r, t, n)
-		return
+	until := t.Ready
+	if until != 0 && until <= s.Now {
+		if until, _ = dispatch.WaitDeadline(s, t); until <= s.Now {
+			EndWait(s, r, t, n)
+			return
+		}
 	}
-	waitFor(s, r, t, t.Ready)
+	waitFor(s, r, t, until)
 }
 
 // FireReady ends a delay or a wait.

@@ -202,6 +202,9 @@ func afterAdvance(s *state.State, e *state.Execution, c *command.AdvanceFunction
 			_, rej = flow.ApplyReport(s, fn, end)
 			return true, rej
 		}
+		if c.Then == command.ThenReturn || c.Delivered() >= e.Function.CancelEntry { // Otherwise the next round receives the cancellation.
+			noteCaughtCancel(s, e)
+		}
 	}
 	hasOpenCalls := e.Open > 1+e.Function.Dropped
 	waits := hasOpenCalls || flow.HasHeldRun(s, e)

@@ -41,7 +41,8 @@ func recordCalls(s *state.State, r *state.Run, fn *state.Task, report *command.A
 			if x := s.CallOf(t).Call; x.Kind != c.Kind || x.Name != c.Name || x.Digest != c.Digest {
 				return nil, command.Reject(command.Conflict, "the reference name ", command.Quote(c.Ref), " belongs to another call, ", command.Quote(x.Name))
 			}
-		} else if rej := command.FirstRejection(AdmitCall(s, r.E, c), admitDelta(s, r.E, c.Delta), admitStepKey(s, r.E, c), admitPossibleRepeat(s, r.E, c), admitForwardCall(s, r.E, c)); rej != nil {
+		} else if rej := command.FirstRejection(AdmitCall(s, r.E, c), admitDelta(s, r.E, c.Delta), admitStepKey(s, r.E, c), admitPossibleRepeat(s, r.E, c),
+			admitForwardCall(s, r.E, c), admitCallAfterCancel(s, r.E, c, report), retireCorrectedCall(s, r, c)); rej != nil {
 			return nil, rej
 		} else {
 			t = makeCall(s, r, c, after, fn, report)
@@ -100,6 +101,7 @@ func makeCall(s *state.State, r *state.Run, c *command.Call, after uint32, fn *s
 	} else {
 		setCallInput(s, t, c, input)
 	}
+	noteHandles(s, r.E, t, c)
 	if c.Expected != "" && c.Kind == def.CallSignal && build.IsFirstWait(c.Name, c.Ref) {
 		build.RecordSignalFields(s, r.P.Name, c.Name, c.Expected)
 	}
@@ -127,7 +129,7 @@ func makeCall(s *state.State, r *state.Run, c *command.Call, after uint32, fn *s
 func newReportedCall(s *state.State, r *state.Run, c *command.Call, input state.Data, after uint32, report *command.AdvanceFunction) (*state.Task, *def.Node) {
 	info := state.CallInfo{
 		Kind: c.Kind, Name: c.Name, Digest: c.Digest, After: after, Version: c.Version, Compensation: c.Compensation,
-		Shielded: c.Shielded, Inline: c.Inline, CompensatedBy: c.CompensatedBy, Optional: optionsOfCall(s, c), Reception: newReception(c),
+		Shielded: c.Shielded, Inline: c.Inline, CompensatedBy: c.CompensatedBy, Optional: optionsOfCall(s, r.E, c), Reception: newReception(c),
 		Branch: c.Branch, Strict: c.Strict, Own: c.Own, OwnCompensation: c.OwnCompensation,
 	}
 	info.OfferedLocally = c.Local && c.Kind == def.CallStep && s.HasBuilds() && build.UsesPlainQueues(r.E.Build())
@@ -152,10 +154,13 @@ func newReportedCall(s *state.State, r *state.Run, c *command.Call, input state.
 }
 
 // optionsOfCall returns the options to store for a new call.
-func optionsOfCall(s *state.State, c *command.Call) *state.CallOptions {
+func optionsOfCall(s *state.State, e *state.Execution, c *command.Call) *state.CallOptions {
 	o := state.CallOptions{Domain: c.Domain, Conflict: c.Conflict, Forward: state.ForwardCall{Location: c.Location, Expected: c.Expected}}
 	if c.Kind.HasEffect() {
-		o.Key, o.Forward.RaiseErrors = c.Key, c.RaiseErrors
+		o.Key, o.Forward.RaiseErrors, o.Forward.ReadOnly = c.Key, c.RaiseErrors, c.ReadOnly && e.ForwardOnly()
+	}
+	if hasPostponableTimeout(s, e, c) {
+		o.Forward.RelativeDeadline = s.Now + c.Millis
 	}
 	if c.StartsExecution() && c.Millis > 0 && s.Since(command.Interaction) {
 		o.BeginAt = s.Now + c.Millis

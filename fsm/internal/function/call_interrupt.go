@@ -51,7 +51,7 @@ func interruptsNewCall(s *state.State, e *state.Execution, c *command.Call, repo
 	switch x := e.Function; {
 	case c.Compensation:
 		return false
-	case c.Interrupted, x.Stop != nil, resumesWorkerSaga(s, e):
+	case c.Interrupted, x.Stop != nil, resumesWorkerSaga(s, e), isFinallyCanceled(e) && !c.Shielded:
 		return true
 	case x.Protocol2:
 		return report.Known < x.CancelEntry && !c.Shielded

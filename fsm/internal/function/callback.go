@@ -21,6 +21,8 @@ const (
 	MaxCallbackTokens = 100
 	// maxRejectedBodies limits the rejections that a callback keeps for the senders that are waiting for them.
 	maxRejectedBodies = 8
+	// maxHandleSize exceeds the size of an encoded handle, which has a reference name and an id.
+	maxHandleSize = 2*command.MaxName + 32
 )
 
 // IssueCallback adds a token to a callback. The sender must hold the lease of a step in the callback's execution.
@@ -53,6 +55,41 @@ func IssueCallback(s *state.State, c *command.IssueCallback) (command.Result, *c
 		flow.ChangeReception(s, t, func(x *state.Reception) { x.Tokens = append(slices.Clip(tokens), c.TokenHash) })
 	}
 	return res, nil
+}
+
+// hasPostponableTimeout reports whether a new call is a wait whose timeout an outage postpones; see dispatch.WaitDeadline.
+func hasPostponableTimeout(s *state.State, e *state.Execution, c *command.Call) bool {
+	return c.Kind.Receives() && c.Millis != 0 && c.Until == 0 && e.ForwardOnly() && s.Since(dispatch.OutagesPostponeWaits)
+}
+
+// noteHandles adds a new step to the senders of each callback whose handle is in its input. t is the first attempt of c.
+func noteHandles(s *state.State, e *state.Execution, t *state.Task, c *command.Call) {
+	if c.Kind == def.CallCallback && hasPostponableTimeout(s, e, c) {
+		changeRound(e, func(x *state.ForwardRound) { x.HasTimedCallback = true })
+	}
+	if !command.IsStepKind(c.Kind) || !RoundOf(e).HasTimedCallback {
+		return
+	}
+	const member = `"ref":"`
+	input := s.FullInput(e.ID, t.Input).Bytes()
+	for at := 0; ; {
+		next := bytes.Index(input[at:], []byte(member))
+		if next < 0 {
+			return
+		}
+		at += next + len(member)
+		ref, _, _ := bytes.Cut(input[at:min(at+command.MaxName+1, len(input))], []byte(`"`))
+		wait, ok := CallbackNamed(s, e, string(ref))
+		if !ok || !wait.Open() || s.CallOf(wait).Call.Options().Forward.RelativeDeadline == 0 {
+			continue
+		}
+		x := s.CallOf(wait).Call.Reception
+		around := input[max(0, at-maxHandleSize):min(at+maxHandleSize, len(input))]
+		if bytes.Contains(around, []byte(x.Handle)) && len(x.Senders) < MaxCallbackTokens && !slices.Contains(x.Senders, t.Node.Fragment) {
+			s.Spend(1)
+			flow.ChangeReception(s, wait, func(x *state.Reception) { x.Senders = append(slices.Clip(x.Senders), t.Node.Fragment) })
+		}
+	}
 }
 
 // CallbackNamed returns the newest attempt of the callback with a reference name.

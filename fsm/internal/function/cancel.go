@@ -25,7 +25,7 @@ const (
 )
 
 // CancelExecution starts the cancellation of an execution. A function may handle or ignore the cancellation, unless it
-// is forced.
+// is final or forced.
 func CancelExecution(s *state.State, c *command.CancelExecution) (command.Result, *command.Rejection) {
 	e, ok := s.Find(c.Exec)
 	switch {
@@ -35,12 +35,14 @@ func CancelExecution(s *state.State, c *command.CancelExecution) (command.Result
 		return command.Result{}, state.NoExecution(c.Exec)
 	case c.Tool != "" && (e.Status.Terminal() || e.Canceling()):
 		return command.Result{Exec: e.ID, Repeated: true}, nil
-	case e.Status == types.Terminated, !e.Status.Terminal() && e.Canceling() && !c.Force && (c.Once || !acceptsRepeatedCancel(e)):
+	case e.Status == types.Terminated, !e.Status.Terminal() && e.Canceling() && !c.Force && !c.Final && (c.Once || e.Cancellation().Final || !acceptsRepeatedCancel(e)):
 		return command.Result{Exec: e.ID, Repeated: true}, nil
 	case e.Status.Terminal():
 		return command.Result{}, command.Reject(command.Conflict, "cannot cancel execution ", e.ID.String(), ": it is ", e.Status.String())
 	case e.Sweep != state.SweepNone && !e.RevivalQueued():
 		return command.Result{}, flow.BusyRejection(e)
+	case c.Final:
+		return command.Result{Exec: e.ID, Repeated: cancelFinally(s, e, c.Reason)}, nil
 	case c.Force:
 		forceCancel(s, e, c.Reason, state.Ending{})
 		return command.Result{Exec: e.ID}, nil
@@ -53,6 +55,9 @@ func CancelExecution(s *state.State, c *command.CancelExecution) (command.Result
 
 // beginCancel cancels an execution that has not ended. It terminates one that has nothing to compensate.
 func beginCancel(s *state.State, e *state.Execution, reason string, how state.Ending) {
+	if how.Asked {
+		e = inheritFinal(s, e)
+	}
 	if e.Function == nil || e.ParkedTask != 0 || e.NextSerial == 1 {
 		r := flow.Enter(s, e)
 		how.Canceled = true
@@ -68,6 +73,9 @@ func beginCancel(s *state.State, e *state.Execution, reason string, how state.En
 	if e.Canceling() {
 		e.Function.Repeats++
 		e.Function.Interrupted = false
+	}
+	if e.Cancellation().NewestIsCaught {
+		s.ChangeCancellation(e, func(x *state.Cancellation) { x.NewestIsCaught = false })
 	}
 	e.Function.CancelBelow, e.Function.CancelReason = e.NextSerial, command.Truncate(reason)
 	dispatch.AdmitStopping(s, e)

@@ -121,6 +121,11 @@ func checkJoin(s *state.State, e *state.Execution, t *state.Task, holder *state.
 		return callConflict, "the calling execution has this key itself, so the call would start nothing; omit the key, or include a counter in it"
 	case !s.Since(state.JoinsCompareInputs) || startedWith(s, holder, input):
 	case e.ForwardOnly() && build.HasFirstInputButDefaults(s, holder, input):
+	case f.Call.Strict && e.ForwardOnly() && s.Since(command.StallsHaveExits):
+		s.Fragments.Mut(f).Call.Refused = true
+		return callConflict, command.Join("execution ", holder.ID.String(), " has this key, but was started with another input; ",
+			"if it is the same work, pass the same input, or turn strict off for this call to get that execution's result; ",
+			"another key, or the conflict option that fails only while it is running, does the work a second time")
 	case f.Call.Strict:
 		s.Fragments.Mut(f).Call.Refused = true
 		return callConflict, command.Join("execution ", holder.ID.String(), " has this key, but was started with another input; ",

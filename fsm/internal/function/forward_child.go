@@ -6,6 +6,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
+	"github.com/pawlhq/pawl/fsm/internal/effects"
 	"github.com/pawlhq/pawl/fsm/internal/flow"
 	"github.com/pawlhq/pawl/fsm/internal/state"
 	"github.com/pawlhq/pawl/fsm/types"
@@ -22,16 +23,40 @@ func noteChildEnd(s *state.State, e *state.Execution, t *state.Task, child *stat
 		x.ChildDecided, x.ChildTerminated, x.ChildLeftNothing = decided, !decided && child.Status == types.Terminated, clean
 		x.ChildUnfinished = !clean && (!decided || s.CallOf(t).Call.Dropped)
 	})
+	if child.Parent != t.ID && child.EndTime <= t.Scheduled && !clean && s.Since(command.StallsHaveExits) {
+		noteEarlierError(s, e, t, child)
+	}
 	if o := s.CallOf(t).Call.Options(); child.ForwardOnly() && RoundOf(child).HasKeyedWork { // noteKeyedCall omits calls that have joined the child.
 		o.KeysBelow = true
 		s.Fragments.Mut(s.CallOf(t)).Call.Optional = o.OrNil()
 	}
 }
 
+// maxEarlierErrors limits the calls with an earlier execution's error that an explanation lists.
+const maxEarlierErrors = 10
+
+// noteEarlierError records that the call of t has joined a child that had already failed. The error itself stays
+// unchanged, because programs compare it.
+func noteEarlierError(s *state.State, e *state.Execution, t *state.Task, child *state.Execution) {
+	cause := "it is not a forward-only function"
+	if child.ForwardOnly() {
+		s.Spend(min(int(child.NextSeq), maxEffectScan) / effects.RowsPerUnit)
+		cause, _ = DescribeEffects(s, child)
+	}
+	text := command.Join("this error is from the earlier execution ", child.ID.String(), ", which has the same key; the work was not tried again, because ", cause)
+	flow.ChangeForwardCall(s, t, func(x *state.ForwardCall) { x.EarlierError = command.Truncate(text) })
+	changeRound(e, func(x *state.ForwardRound) {
+		if ids := x.EarlierErrors; !slices.Contains(ids, t.Node.Fragment) {
+			x.EarlierErrors = append(slices.Clone(ids[max(0, len(ids)+1-maxEarlierErrors):]), t.Node.Fragment)
+		}
+	})
+}
+
 // resetFailure deletes the facts about the last failure of a call that is about to run again.
 func resetFailure(s *state.State, t *state.Task) {
 	flow.ChangeForwardCall(s, t, func(x *state.ForwardCall) {
-		*x = state.ForwardCall{RaiseErrors: x.RaiseErrors, Location: x.Location, Expected: x.Expected, Declined: x.Declined, AcceptsLoss: x.AcceptsLoss}
+		*x = state.ForwardCall{RaiseErrors: x.RaiseErrors, Location: x.Location, Expected: x.Expected, Declined: x.Declined, AcceptsLoss: x.AcceptsLoss,
+			ReadOnly: x.ReadOnly, FirstDispatch: x.FirstDispatch}
 	})
 }
 

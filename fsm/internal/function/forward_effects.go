@@ -58,7 +58,7 @@ func effectsLeftBy(s *state.State, e *state.Execution, most int) (list []effects
 
 // effectOf returns 0 if a call has left nothing. undone is the result of CompensatedKeys.
 func effectOf(s *state.State, e *state.Execution, f *state.Fragment, undone map[string]bool) effects.Outcome {
-	if !f.Call.Kind.HasEffect() || f.Call.Compensation || f.Facts().Unstarted {
+	if !f.Call.Kind.HasEffect() || f.Call.Compensation || f.Facts().Unstarted || f.Call.Options().Forward.ReadOnly {
 		return 0
 	}
 	t, x := s.NewestAttempt(e, f), f.Call.Options().Forward
@@ -75,6 +75,36 @@ func effectOf(s *state.State, e *state.Execution, f *state.Fragment, undone map[
 		return effects.OutcomeUnknown
 	}
 	return 0
+}
+
+// mayBeReplaced reports whether a keyed call would replace e once none of its calls has left an effect.
+func mayBeReplaced(s *state.State, e *state.Execution) bool {
+	return e.Status.Terminal() && e.Status != types.Completed && e.IdempotencyKey != "" && s.Since(command.StallsHaveExits) &&
+		!e.Lineage().HasEarlierCalls() && !RoundOf(e).Supplied && !predatesRestore(s, e)
+}
+
+// preventsNewAttempt reports whether t is a completed step that keeps a keyed call from replacing the forward-only e.
+func preventsNewAttempt(s *state.State, e *state.Execution, t *state.Task) bool {
+	f := s.CallOf(t)
+	if t.Status != types.TaskStatusCompleted || !command.IsStepKind(f.Call.Kind) || f.Call.Options().Forward.Verdict != 0 || !mayBeReplaced(s, e) {
+		return false
+	}
+	left := maxEffectScan
+	return effectOf(s, e, f, CompensatedKeys(s, e, &left)) != 0
+}
+
+// BlockingSteps returns the attempts of the first steps for which preventsNewAttempt is true.
+func BlockingSteps(s *state.State, e *state.Execution) (steps []*state.Task) {
+	if !mayBeReplaced(s, e) {
+		return nil
+	}
+	list, _ := effectsLeftBy(s, e, maxNamedEffects)
+	for _, x := range list {
+		if t := s.NewestAttemptOf(e, x.Call); preventsNewAttempt(s, e, t) {
+			steps = append(steps, t)
+		}
+	}
+	return steps
 }
 
 // maxNamedEffects limits the calls in the text of DescribeEffects.

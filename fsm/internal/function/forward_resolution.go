@@ -29,6 +29,8 @@ func Resolutions(s *state.State, e *state.Execution, t *state.Task) []command.Re
 		return append(verdicts(s, e, t), command.ResolveResult)
 	case e.Over(t):
 		return verdicts(s, e, t)
+	case t.LeasedToWorker() && command.IsStepKind(c.Kind) && s.Since(command.StallsHaveExits):
+		return []command.Resolution{command.ResolveAbandon}
 	case t.Place == state.PlaceLeased, t.Job != state.JobNone, c.Dropped, s.MustInterrupt(e, t), t.Place == state.PlaceWaiting && !t.IsParkedCall():
 		return nil
 	case IsParkedRepeat(e, t):
@@ -38,6 +40,8 @@ func Resolutions(s *state.State, e *state.Execution, t *state.Task) []command.Re
 		return list
 	case RunningUntil(s, e, t) != 0:
 		list = nil
+	case mayAwaitCorrection(s, t):
+		return append(list, command.ResolveAgain, command.ResolveNotHappened)
 	case c.Options().KeysBelow, joinsByKey(c) && !HasUnreplaceableChild(s, e, t):
 		// Another caller would not see a supplied result, and would do the keyed work.
 		list = []command.Resolution{command.ResolveError}
@@ -86,6 +90,12 @@ func HasUnreplaceableChild(s *state.State, e *state.Execution, t *state.Task) bo
 // verdicts is Resolutions for an attempt that has ended. Nobody can know the outcome of work that may still be running.
 func verdicts(s *state.State, e *state.Execution, t *state.Task) []command.Resolution {
 	f := s.CallOf(t)
+	if preventsNewAttempt(s, e, t) {
+		if f.Call.IsUncertain(state.UnknownOutcome) {
+			return []command.Resolution{command.ResolveHappened, command.ResolveNotHappened}
+		}
+		return []command.Resolution{command.ResolveNotHappened}
+	}
 	if !f.Call.IsUncertain(state.UnknownOutcome) {
 		return nil
 	}
@@ -133,6 +143,8 @@ func ResolveCall(s *state.State, c *command.ResolveCall) (command.Result, *comma
 		rej = command.FirstRejection(checkSuppliedResult(s, e, t, c.Result), checkResultProof(s, check, needed && !s.Scratch.DryRun), markSuppliedChild(s, e, t))
 	} else if rej == nil && c.Action == command.ResolveHappened && t != nil {
 		rej = markSuppliedChild(s, e, t)
+	} else if rej == nil && c.Action == command.ResolveNotHappened && t != nil && t.Status == types.TaskStatusCompleted && !c.Confirmed {
+		rej = command.BadField("confirmed", "is required, because ", command.Quote(t.Ref), " has completed; if it had an effect, the next call with this execution's key repeats that effect")
 	}
 	switch {
 	case rej != nil:
@@ -214,7 +226,7 @@ func callCondition(s *state.State, e *state.Execution, t *state.Task) string {
 	case e.Over(t):
 		return "it has ended, and its outcome is final"
 	case t.Place == state.PlaceLeased:
-		return "a worker is running it, so wait until that attempt has ended"
+		return "a worker is running it, so wait until that attempt has ended, or abandon it"
 	case IsParkedRepeat(e, t):
 		return "it has not run, because it may repeat a call of an earlier round"
 	case RunningUntil(s, e, t) != 0:
@@ -257,7 +269,12 @@ func resolveOpenCall(s *state.State, r *state.Run, t *state.Task, action command
 		dropEarlierCalls(s, r.E, repeatsOf(s, r.E, t))
 	}
 	switch action {
+	case command.ResolveAbandon:
+		abandonAttempt(s, r, t)
+	case command.ResolveNotHappened:
+		awaitCorrection(s, r, t)
 	case command.ResolveResult:
+		flow.ChangeForwardCall(s, t, func(x *state.ForwardCall) { x.Verdict = 0 })
 		endParkedCall(s, r, t, types.TaskStatusCompleted, result, suppliedResultReason)
 		if c.Kind == def.CallChild && c.CompensatedBy != "" { // Otherwise only a completed child would record it.
 			flow.AddChildCompensation(s, r.E, t)
@@ -272,6 +289,13 @@ func resolveOpenCall(s *state.State, r *state.Run, t *state.Task, action command
 	default:
 		continueTask(s, r, t)
 	}
+}
+
+// abandonAttempt ends a leased attempt like one whose worker is lost. Its retry has the same idempotency key.
+func abandonAttempt(s *state.State, r *state.Run, t *state.Task) {
+	t = flow.EndTask(s, r, t, types.TaskStatusTimedOut, command.Join("an operator has abandoned the attempt of worker ", command.Quote(t.Worker)))
+	t.ChangeRare(func(x *state.RareState) { x.Lost = true })
+	flow.EmitTask(s, command.TaskTimedOut, t)
 }
 
 // refuseForwardUpdate rejects a report without a lease that would bypass Resolutions. It accepts the reports of

@@ -21,7 +21,7 @@ const maxJoinHops = 2
 
 // NeedsPerson returns the reason why a retry skips the open attempt t, or "".
 func NeedsPerson(s *state.State, e *state.Execution, t *state.Task) string {
-	if !t.IsParkedCall() {
+	if !t.IsParkedCall() || AwaitsCorrection(s, t) {
 		return ""
 	}
 	switch _, repeated := RepeatedCall(s, e, t); {
@@ -34,7 +34,7 @@ func NeedsPerson(s *state.State, e *state.Execution, t *state.Task) string {
 		return "its child was terminated"
 	case HasUnreplaceableChild(s, e, t):
 		return "its child may have left effects"
-	case flow.WaitingSettings(s, t, s.NodeOf(e, t.Node)).RetryCount == 0 && flow.DispatchFacts(s, e, t).Started:
+	case flow.WaitingSettings(s, t, s.NodeOf(e, t.Node)).RetryCount == 0 && flow.DispatchFacts(s, e, t).Started && !s.OptionsOfTask(e, t).Forward.ReadOnly:
 		return "it allows no retry, and may have had its effect"
 	}
 	return ""
@@ -50,6 +50,8 @@ func ContinueStalled(s *state.State, e *state.Execution, i state.Item) (again bo
 		switch {
 		case !t.Open(), i.Kind == ItemReleaseRepeats && !IsParkedRepeat(r.E, t):
 		case r.E.IsCall(t) && OfferUnreadable(s, r, t):
+		case r.E.ForwardOnly() && AwaitsCorrection(s, t):
+			replayCode(s, r)
 		case !t.Child.IsZero():
 			below := state.Item{Kind: i.Kind, Exec: t.Child, Done: i.Done}
 			if _, own := flow.RunningChild(s, t); !own {

@@ -88,7 +88,7 @@ func earlierCallOf(s *state.State, e *state.Execution, f *state.Fragment) (state
 func isGuarded(c *state.CallInfo) bool {
 	switch o := c.Options(); {
 	case command.IsStepKind(c.Kind):
-		return !c.Compensation && (c.Strict || o.Key != "")
+		return !c.Compensation && !o.Forward.ReadOnly && (c.Strict || o.Key != "")
 	case c.Kind == def.CallChild, c.Kind == def.CallStart:
 		return !c.Compensation && c.Strict && (o.Key == "" || o.Conflict == command.ConflictFailIfRunning)
 	}

@@ -71,6 +71,7 @@ func RecordedCall(s *state.State, e *state.Execution, f *state.Fragment, t *stat
 		Overtaken: f.Call.Overtaken,
 	}
 	c.Held, c.Undecided, c.SameAs = c.Outcome == state.CallOpen && t.IsHeld(), f.Call.Repeat().Decision == state.RepeatUndecided, f.Call.Repeat().SameAs
+	c.NotHappened = c.Outcome != state.CallCompleted && isCorrectable(s, &f.Call)
 	if c.Outcome != state.CallOpen {
 		c.Output, c.Reason = expr.OnlyEncrypted(t.Output.Bytes()), t.Reason
 		c.Request, c.Unvalidated = f.Call.Received().Request, isUnvalidated(&f.Call, t)
@@ -90,7 +91,7 @@ func RecordedCall(s *state.State, e *state.Execution, f *state.Fragment, t *stat
 				c.ResultHistory = build.ResultHistory(s, e, f, false)
 			}
 			if t.Entry != 0 {
-				c.Ended, c.Clock = t.End, x.Clock
+				c.Ended, c.Clock, c.EarlierError = t.End, x.Clock, x.EarlierError
 			}
 			if x.Verdict != 0 && c.Outcome != state.CallCompleted {
 				c.UnknownOutcome = x.Verdict == command.ResolveHappened // The code has still not received a result.

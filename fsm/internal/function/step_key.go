@@ -16,9 +16,17 @@ import (
 // repeatedCall returns the earlier call whose work a keyed step repeats, or nil. The call that Repeats names may predate
 // the key, or belong to the round before a rerun.
 func repeatedCall(s *state.State, e *state.Execution, c *command.Call) *state.Fragment {
-	if f := namedByRepeats(s, e, c); f != nil && !f.Call.KeyRetired {
+	if f := namedByRepeats(s, e, c); f != nil && !f.Call.KeyRetired && !corrects(s, c, f) {
 		return f
 	}
+	if f := newestCallWithKey(s, e, c); !corrects(s, c, f) {
+		return f
+	}
+	return nil
+}
+
+// newestCallWithKey returns the newest call with the kind, the name and the step key of c, or nil.
+func newestCallWithKey(s *state.State, e *state.Execution, c *command.Call) *state.Fragment {
 	return dispatch.NewestEqualCall(s, e, dispatch.CallSignature(e, &state.CallInfo{Kind: c.Kind, Name: c.Name, Compensation: c.Compensation}, stepKeyIdentity(c)))
 }
 

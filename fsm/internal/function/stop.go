@@ -164,7 +164,7 @@ func ForceCancelMore(s *state.State, e *state.Execution, i state.Item) (again bo
 func refusedSuccess(s *state.State, e *state.Execution, then command.Then) (state.Report, bool) {
 	x := e.Function
 	switch undoing := resumesWorkerSaga(s, e); {
-	case x.Stop != nil, undoing && x.CancelBelow != 0,
+	case x.Stop != nil, isFinallyCanceled(e), undoing && x.CancelBelow != 0,
 		x.Protocol2 && abandoned(s, e) && (then == command.ThenContinue || s.PendingCompensations(e) > 0):
 		return state.Report{Status: types.TaskStatusCanceled, Reason: e.CancelReason()}, true
 	case undoing:

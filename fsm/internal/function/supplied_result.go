@@ -70,16 +70,21 @@ func IsReplaceableResult(s *state.State, e *state.Execution, t *state.Task) bool
 	if !ok || !HasSuppliedResult(t) || t.Entry == 0 || !e.ForwardOnly() || e.Over(fn) || fn.Stalls() == 0 || e.Stopping() || !s.Since(command.PayloadsAreDeclared) {
 		return false
 	}
+	return !hasDependentCall(s, e, t)
+}
+
+// hasDependentCall reports whether the code may have made a call after it had received the outcome of t.
+func hasDependentCall(s *state.State, e *state.Execution, t *state.Task) bool {
 	scanned := 0
 	for id, f := range s.Fragments.Before(types.TaskID{Exec: e.ID, Serial: math.MaxUint32}) {
 		if id.Exec != e.ID || f.Call.After < t.Entry {
 			break
 		}
 		if scanned++; scanned > state.MaxRetryScan || f.Call.After-f.Call.Unseen >= t.Entry {
-			return false
+			return true
 		}
 	}
-	return true
+	return false
 }
 
 // replaceResult gives the call of t another result with the same journal entry.

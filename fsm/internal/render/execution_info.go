@@ -55,6 +55,8 @@ type ExecutionInfo struct {
 	FailedExecution types.ExecID
 	// ForwardOnly means that the execution is a function that follows command.Rules06.
 	ForwardOnly bool
+	// CaughtCancellations is state.Cancellation.Caught.
+	CaughtCancellations int
 	// Stalled is set while the code of a function, or of one of its calls, cannot continue.
 	Stalled     bool
 	StallReason string
@@ -115,7 +117,7 @@ func ExecutionSummary(s *state.State, e *state.Execution) ExecutionInfo {
 		CreatedBy: e.CreatedBy, Key: e.IdempotencyKey, Parent: e.Parent, Tasks: s.RecordCount(e), Jobs: int(e.Jobs),
 		Source: p.Source, Domains: e.Domains, Event: e.Event, Revived: e.LastRetried, StartedBy: e.StartedBy,
 		Function: e.Function != nil, Canceling: e.Canceled(), Canceled: endedByCancellation(e), Compensating: e.Compensating() || e.Stopping(), Compensated: e.Compensated(),
-		FailedCompensations: listedCompensations(e), Build: e.Build(), ForwardOnly: e.ForwardOnly(),
+		FailedCompensations: listedCompensations(e), Build: e.Build(), ForwardOnly: e.ForwardOnly(), CaughtCancellations: int(e.Cancellation().Caught),
 	}
 	if e.Quota != "" {
 		i.Quota, i.Parked = s.QuotaKey(e), e.QuotaState == state.QuotaWaits

@@ -48,6 +48,8 @@ func (x ExecutionSubject) Value(f search.Field) search.Value {
 		return search.Value{Num: int64(e.UncertainCalls().RemainingEffects)}
 	case search.UndeliveredCalls:
 		return search.Value{Num: int64(e.UncertainCalls().UndeliveredCalls)}
+	case search.CaughtCancellations:
+		return search.Value{Num: int64(e.Cancellation().Caught)}
 	case search.DifferentInputs:
 		return search.Value{Num: int64(e.UncertainCalls().DifferentInputs)}
 	case search.FailedCompensations:

@@ -32,7 +32,11 @@ func revive(s *state.State, e *state.Execution, mode state.RevivalMode, phase st
 	if x := e.Function; x != nil && mode != state.ReviveRestart {
 		withdrawCancellation(x)
 	}
-	s.Link(e, func(l *state.Links) { l.FailureError, l.RepairApproved = "", false })
+	s.Link(e, func(l *state.Links) {
+		if l.FailureError, l.RepairApproved = "", false; e.Cancellation().Final { // A repair withdraws the cancellation.
+			l.Cancel = nil
+		}
+	})
 	s.TrackRun(e.Linked().Schedule, e.ID)
 	dispatch.CountRevival(s, e, mode)
 	e.LastRetried = s.Now

@@ -30,6 +30,7 @@ type Links struct {
 	Replay    *ReplayJob
 	Masks     *EarlierMasks
 	Pin       *BuildPin
+	Cancel    *Cancellation
 	lineage
 }
 
@@ -111,6 +112,7 @@ func (l *Links) fields(f *store.Codec) {
 	f.Flag(210, &l.ForwardOnlyBelow)
 	f.Flag(211, &l.ForwardOnlyEarlier)
 	command.TaskIDField(f, 212, &l.DetachedBy)
+	store.Optional(f, 220, &l.Cancel, (*Cancellation).fields)
 }
 
 // Linked returns a copy of the links of an execution.

@@ -21,6 +21,10 @@ type ForwardRound struct {
 	Earlier                 []EarlierCall // at most MaxListedCalls, oldest first
 	// UnreadableWaits has the ids of the newest waits with UnreadableSignals, oldest first.
 	UnreadableWaits []uint32
+	// EarlierErrors has the ids of the newest calls with ForwardCall.EarlierError, oldest first.
+	EarlierErrors []uint32
+	// HasTimedCallback means that a callback has a relative timeout, so new steps are searched for its handle.
+	HasTimedCallback bool
 }
 
 func (x *ForwardRound) fields(f *store.Codec) {
@@ -31,6 +35,8 @@ func (x *ForwardRound) fields(f *store.Codec) {
 	store.List(f, 5, &x.Earlier, (*EarlierCall).fields)
 	f.Flag(6, &x.Supplied)
 	store.Each(f, 7, &x.UnreadableWaits, store.Num)
+	store.Each(f, 8, &x.EarlierErrors, store.Num)
+	f.Flag(9, &x.HasTimedCallback)
 }
 
 // EarlierCall is a call of an earlier round whose outcome the code has not learned. Call.Outcome is the operator's
@@ -52,13 +58,19 @@ func (c *EarlierCall) fields(f *store.Codec) {
 
 // ForwardCall holds the fields that only the call of a forward-only function has.
 type ForwardCall struct {
-	NotBefore   types.Millis       // the end of the delay that the last attempt has requested
-	Clock       types.Millis       // as in command.AdvanceFunction
-	Verdict     command.Resolution // ResolveHappened, ResolveNotHappened or 0
-	EarlierKey  string             // the idempotency key of the call of an earlier round that has done this work
-	Location    string             // as in command.Call
-	Expected    string             // as in command.Call
-	RaiseErrors bool
+	NotBefore  types.Millis       // the end of the delay that the last attempt has requested
+	Clock      types.Millis       // as in command.AdvanceFunction
+	Verdict    command.Resolution // ResolveHappened, ResolveNotHappened or 0
+	EarlierKey string             // the idempotency key of the call of an earlier round that has done this work
+	Location   string             // as in command.Call
+	Expected   string             // as in command.Call
+	// EarlierError is set if the call has received the failure of an execution that had ended before the call was made.
+	EarlierError string
+	// FirstDispatch is the time at which a provider may first have seen the key of a step. It is set at the first failure.
+	FirstDispatch types.Millis
+	// RelativeDeadline is the time at which the relative timeout of a wait expires unless it is postponed. It is 0 for any other call.
+	RelativeDeadline      types.Millis
+	RaiseErrors, ReadOnly bool
 	// Declined means that the last failure had command.FailTask.Outdated, and AcceptsLoss that an operator has then run the call again.
 	Declined, AcceptsLoss bool
 	MustPark              bool // the last attempt has set command.FailTask.Park, and the call is not parked yet
@@ -81,6 +93,10 @@ func (x *ForwardCall) fields(f *store.Codec) {
 	store.Str(f, 211, &x.Expected)
 	f.Flag(212, &x.Declined)
 	f.Flag(213, &x.AcceptsLoss)
+	f.Flag(214, &x.ReadOnly)
+	store.Str(f, 215, &x.EarlierError)
+	store.Signed(f, 216, &x.FirstDispatch)
+	store.Signed(f, 217, &x.RelativeDeadline)
 }
 
 // UnreadableSignals holds the signals of one wait that the code could not read. It is never changed in place.

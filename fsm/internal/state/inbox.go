@@ -225,6 +225,7 @@ type Reception struct {
 	Handle     string
 	Tokens     []string // hashes
 	Rejections []RejectedBody
+	Senders    []uint32 // the ascending ids of the steps whose input has the handle; only with a relative timeout
 	// Dropped means that the function dropped the wait when its journal had DroppedAt entries.
 	Dropped   bool
 	DroppedAt uint32
@@ -241,6 +242,7 @@ func (x *Reception) fields(f *store.Codec) {
 	f.Flag(8, &x.Dropped)
 	store.Num(f, 9, &x.DroppedAt)
 	store.Optional(f, 10, &x.Unreadable, (*UnreadableSignals).fields)
+	store.Each(f, 11, &x.Senders, store.Num)
 }
 
 // Received returns the call's Reception, or the zero value.

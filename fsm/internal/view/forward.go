@@ -83,6 +83,12 @@ func cancelObstacle(s *state.State, id types.ExecID, limit int) string {
 	return ""
 }
 
+// MayCatchCancel reports whether an execution is a forward-only function that can continue after its cancellation, or has done so.
+func (v View) MayCatchCancel(id types.ExecID) bool {
+	e, ok := StateOf(v).Find(id)
+	return ok && e.ForwardOnly() && !e.Cancellation().Final && (e.Status == types.Completed || !e.Status.Terminal() && !e.Stopping() && !e.Compensating())
+}
+
 // HasEarlierRound reports whether an execution has continued with new input.
 func (v View) HasEarlierRound(id types.ExecID) bool {
 	e, ok := StateOf(v).Find(id)

@@ -76,7 +76,7 @@ func bulkBody(req *apiv1.BulkExecutionsRequest) (*fsm.Bulk, []error, error) {
 		Latest: req.Latest, ResumeSubworkflows: req.ResumeSubworkflows, Force: req.Force, Ref: req.Ref,
 		Input: wire.Payload(req.Input), Output: wire.Payload(req.Output), Append: req.Append, Correlation: req.Correlation, Version: req.Version,
 		RetriesOnly: req.RetriesOnly, TaskType: req.TaskType, Steps: req.Steps, Confirmed: confirmed, RequireConfirmation: req.RequireConfirmation,
-		Build: req.Build, Drain: req.Drain, Once: req.Once,
+		Build: req.Build, Drain: req.Drain, Once: req.Once, Final: req.Final,
 	}
 	refused := make([]error, len(req.ExecutionIds))
 	for i, text := range req.ExecutionIds {

@@ -76,7 +76,7 @@ func (x *executions) Cancel(ctx context.Context, req *apiv1.CancelExecutionReque
 	if err != nil {
 		return nil, wire.ChangeError(err)
 	}
-	out, err := x.node.Change(ctx, req.RequestId, &fsm.CancelExecution{Exec: id, Reason: req.Reason, Force: req.Force})
+	out, err := x.node.Change(ctx, req.RequestId, &fsm.CancelExecution{Exec: id, Reason: req.Reason, Force: req.Force, Final: req.Final})
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +88,7 @@ func (x *executions) Cancel(ctx context.Context, req *apiv1.CancelExecutionReque
 		}
 		resp.Warning = warnings[0]
 	} else if v, ok := x.viewAfter(ctx, resp.Position); ok {
-		resp.Warning = wire.ValidText(v.CancelObstacle(id))
+		resp.Warning, resp.MayContinue = wire.ValidText(v.CancelObstacle(id)), !req.Force && v.MayCatchCancel(id)
 	}
 	return resp, nil
 }

@@ -95,6 +95,8 @@ var optionalFeatures = map[string]fsm.Version{
 	"message_order":          fsm.Version19,
 	"rerun_all_later":        fsm.RerunsCanRepeatAllLater,
 	"cancel_once":            fsm.Version20,
+	"cancel_final":           fsm.Version20,
+	"stall_exits":            fsm.Version20,
 	"keep_keys":              fsm.Version20,
 }
 

@@ -16,13 +16,13 @@ import (
 // Resolve applies an operator's decision to one call of a forward-only execution.
 func (x *executions) Resolve(ctx context.Context, req *apiv1.ResolveCallRequest) (*apiv1.ResolveCallResponse, error) {
 	id, err := wire.ParseExecID("executionId", req.ExecutionId)
-	if err == nil && (req.Action <= 0 || req.Action > apiv1.ResolveCallRequest_NEW_WORK) {
+	if err == nil && (req.Action <= 0 || req.Action > apiv1.ResolveCallRequest_ABANDON) {
 		err = wire.UnknownValue("action", req.Action.Descriptor())
 	}
 	if err != nil {
 		return nil, wire.ChangeError(err)
 	}
-	body := &fsm.ResolveCall{Exec: id, Ref: req.Call, Action: fsm.Resolution(req.Action), Result: wire.Payload(req.Result), Error: req.Error}
+	body := &fsm.ResolveCall{Exec: id, Ref: req.Call, Action: fsm.Resolution(req.Action), Result: wire.Payload(req.Result), Error: req.Error, Confirmed: req.Confirmed}
 	if task, err := fsm.ParseID(req.Call); err == nil && task.Exec == id {
 		body.Ref, body.Serial = "", task.Serial
 	}

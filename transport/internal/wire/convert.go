@@ -144,6 +144,7 @@ func Execution(x *fsm.ExecutionInfo) *apiv1.Execution {
 		EntityKey:            ValidText(x.EntityKey),
 		Build:                x.Build,
 		Stalled:              x.Stalled,
+		CaughtCancellations:  int32(x.CaughtCancellations),
 		StalledAt:            ValidText(x.StalledAt),
 		ParkedCalls:          int32(x.ParkedCalls),
 		ForwardOnly:          x.ForwardOnly,

@@ -120,11 +120,11 @@ func copyLease(fail *fsm.FailTask, report fsm.Body) bool {
 	return true
 }
 
-// omitUnsupportedFields deletes the field declarations of a report while older nodes cannot read them.
+// omitUnsupportedFields deletes the optional declarations of a report while older nodes cannot read them.
 func omitUnsupportedFields(n *node.Node, report *fsm.AdvanceFunction) {
 	for i := range report.Calls {
-		if c := &report.Calls[i]; c.Expected != "" && n.Gate.StateVersion() < fsm.PayloadsAreDeclared {
-			c.Expected = ""
+		if c := &report.Calls[i]; (c.Expected != "" || c.ReadOnly) && n.Gate.StateVersion() < fsm.PayloadsAreDeclared {
+			c.Expected, c.ReadOnly = "", false
 		}
 	}
 }

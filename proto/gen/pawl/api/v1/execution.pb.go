@@ -148,10 +148,14 @@ const (
 	// Run a waiting call again now, with its idempotency key.
 	ResolveCallRequest_AGAIN ResolveCallRequest_Action = 3
 	// Record the outcome of a call that the function has left behind without learning it.
-	ResolveCallRequest_HAPPENED     ResolveCallRequest_Action = 4
+	ResolveCallRequest_HAPPENED ResolveCallRequest_Action = 4
+	// For a waiting step, it also parks the step until the code corrects its arguments. For a completed step of an
+	// unsuccessful keyed execution, it lets the next call with that key run the step again.
 	ResolveCallRequest_NOT_HAPPENED ResolveCallRequest_Action = 5
 	// Run a call although an equal call of an earlier round has had its effect.
 	ResolveCallRequest_NEW_WORK ResolveCallRequest_Action = 6
+	// End the running attempt of a step as if its worker were lost. A retry has the same idempotency key.
+	ResolveCallRequest_ABANDON ResolveCallRequest_Action = 7
 )
 
 // Enum value maps for ResolveCallRequest_Action.
@@ -164,6 +168,7 @@ var (
 		4: "HAPPENED",
 		5: "NOT_HAPPENED",
 		6: "NEW_WORK",
+		7: "ABANDON",
 	}
 	ResolveCallRequest_Action_value = map[string]int32{
 		"ACTION_UNSPECIFIED": 0,
@@ -173,6 +178,7 @@ var (
 		"HAPPENED":           4,
 		"NOT_HAPPENED":       5,
 		"NEW_WORK":           6,
+		"ABANDON":            7,
 	}
 )
 
@@ -400,9 +406,11 @@ type Execution struct {
 	// execution for which it waits. Without the permission execution.read, the text omits the error.
 	BlockingStall string `protobuf:"bytes,77,opt,name=blocking_stall,json=blockingStall,proto3" json:"blocking_stall,omitempty"`
 	// The status is TERMINATED because of a cancellation, and no compensation has failed or remains.
-	Canceled      bool `protobuf:"varint,78,opt,name=canceled,proto3" json:"canceled,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Canceled bool `protobuf:"varint,78,opt,name=canceled,proto3" json:"canceled,omitempty"`
+	// The number of cancellations after which a forward-only function has started unshielded work, or has succeeded.
+	CaughtCancellations int32 `protobuf:"varint,79,opt,name=caught_cancellations,json=caughtCancellations,proto3" json:"caught_cancellations,omitempty"`
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *Execution) Reset() {
@@ -832,6 +840,13 @@ func (x *Execution) GetCanceled() bool {
 		return x.Canceled
 	}
 	return false
+}
+
+func (x *Execution) GetCaughtCancellations() int32 {
+	if x != nil {
+		return x.CaughtCancellations
+	}
+	return 0
 }
 
 // UnreadMessage is a message that an execution has accepted and that no task has read yet.
@@ -3512,7 +3527,10 @@ type CancelExecutionRequest struct {
 	Reason    string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
 	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// Compensate and end a function even if it is stalled or ignores the request.
-	Force         bool `protobuf:"varint,4,opt,name=force,proto3" json:"force,omitempty"`
+	Force bool `protobuf:"varint,4,opt,name=force,proto3" json:"force,omitempty"`
+	// Let the execution and its descendants make only shielded calls, and compensate however they end. It is safe
+	// to repeat. It requires the feature "cancel_final", because an older node would ignore it.
+	Final         bool `protobuf:"varint,5,opt,name=final,proto3" json:"final,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3575,11 +3593,21 @@ func (x *CancelExecutionRequest) GetForce() bool {
 	return false
 }
 
+func (x *CancelExecutionRequest) GetFinal() bool {
+	if x != nil {
+		return x.Final
+	}
+	return false
+}
+
 type CancelExecutionResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Position string                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
 	// Set if the execution is already terminated and has compensations left, which Cancel does not run.
-	Warning       string `protobuf:"bytes,2,opt,name=warning,proto3" json:"warning,omitempty"`
+	Warning string `protobuf:"bytes,2,opt,name=warning,proto3" json:"warning,omitempty"`
+	// The execution is a forward-only function, which may catch this request and continue. It is set only if the
+	// caller may read executions.
+	MayContinue   bool `protobuf:"varint,3,opt,name=may_continue,json=mayContinue,proto3" json:"may_continue,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3626,6 +3654,13 @@ func (x *CancelExecutionResponse) GetWarning() string {
 		return x.Warning
 	}
 	return ""
+}
+
+func (x *CancelExecutionResponse) GetMayContinue() bool {
+	if x != nil {
+		return x.MayContinue
+	}
+	return false
 }
 
 type RestartExecutionRequest struct {
@@ -4008,7 +4043,9 @@ type ResolveCallRequest struct {
 	Reason    string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
 	RequestId string `protobuf:"bytes,7,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// Only check the request; change nothing.
-	DryRun        bool `protobuf:"varint,8,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	DryRun bool `protobuf:"varint,8,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// Required for NOT_HAPPENED if the step has completed, and otherwise optional for that action.
+	Confirmed     bool `protobuf:"varint,9,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4095,6 +4132,13 @@ func (x *ResolveCallRequest) GetRequestId() string {
 func (x *ResolveCallRequest) GetDryRun() bool {
 	if x != nil {
 		return x.DryRun
+	}
+	return false
+}
+
+func (x *ResolveCallRequest) GetConfirmed() bool {
+	if x != nil {
+		return x.Confirmed
 	}
 	return false
 }
@@ -5478,7 +5522,9 @@ type BulkExecutionsRequest struct {
 	Drain bool `protobuf:"varint,171,opt,name=drain,proto3" json:"drain,omitempty"`
 	// For CANCEL: an execution that was already canceled gets no second request, and its result is a success.
 	// It requires the feature "cancel_once", because an older node would ignore it.
-	Once          bool `protobuf:"varint,172,opt,name=once,proto3" json:"once,omitempty"`
+	Once bool `protobuf:"varint,172,opt,name=once,proto3" json:"once,omitempty"`
+	// For CANCEL: as in CancelExecutionRequest. It cannot be combined with once.
+	Final         bool `protobuf:"varint,173,opt,name=final,proto3" json:"final,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5670,6 +5716,13 @@ func (x *BulkExecutionsRequest) GetDrain() bool {
 func (x *BulkExecutionsRequest) GetOnce() bool {
 	if x != nil {
 		return x.Once
+	}
+	return false
+}
+
+func (x *BulkExecutionsRequest) GetFinal() bool {
+	if x != nil {
+		return x.Final
 	}
 	return false
 }
@@ -5956,7 +6009,7 @@ type WaitReason struct {
 	// members, never, iteration, child, timer, signal, update, message, webhook,
 	// calls, stalled, unread_messages, failure_workflow, canceling, compensating, kept_signals,
 	// breaker, retry_after, debounce, hold, start_delay, request, callback_url, entity, unknown_outcome,
-	// remaining_effects, unreadable_signal, supplied_result.
+	// remaining_effects, unreadable_signal, supplied_result, earlier_error, blocking_step, prevented_calls, caught_cancel.
 	Kind string `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`
 	// A human-readable explanation.
 	Text string `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
@@ -5978,7 +6031,8 @@ type WaitReason struct {
 	// The policy that causes the wait, and the key in it.
 	Policy string `protobuf:"bytes,12,opt,name=policy,proto3" json:"policy,omitempty"`
 	Key    string `protobuf:"bytes,13,opt,name=key,proto3" json:"key,omitempty"`
-	// Set for the kinds stalled, unknown_outcome and supplied_result in a forward-only execution.
+	// Set for the kinds stalled, unknown_outcome, supplied_result and blocking_step in a forward-only execution,
+	// and for the kind leased if its step may be hanging.
 	Remedy *Remedy `protobuf:"bytes,75,opt,name=remedy,proto3" json:"remedy,omitempty"`
 	// NewCall.location of the waiting call. It refers to the code that first made the call.
 	Location string `protobuf:"bytes,76,opt,name=location,proto3" json:"location,omitempty"`
@@ -7317,7 +7371,7 @@ var File_pawl_api_v1_execution_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\n" +
-	"\x1bpawl/api/v1/execution.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pawl/api/v1/call.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/repair.proto\x1a\x18pawl/api/v1/stream.proto\x1a\x16pawl/api/v1/task.proto\"\x9d\x12\n" +
+	"\x1bpawl/api/v1/execution.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pawl/api/v1/call.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/repair.proto\x1a\x18pawl/api/v1/stream.proto\x1a\x16pawl/api/v1/task.proto\"\xd0\x12\n" +
 	"\tExecution\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -7386,7 +7440,8 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\n" +
 	"stalled_at\x18L \x01(\tR\tstalledAt\x12%\n" +
 	"\x0eblocking_stall\x18M \x01(\tR\rblockingStall\x12\x1a\n" +
-	"\bcanceled\x18N \x01(\bR\bcanceled\x1a:\n" +
+	"\bcanceled\x18N \x01(\bR\bcanceled\x121\n" +
+	"\x14caught_cancellations\x18O \x01(\x05R\x13caughtCancellations\x1a:\n" +
 	"\fContextEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"s\n" +
@@ -7648,16 +7703,18 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x1cResolveCompensationsResponse\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\tR\bposition\x12$\n" +
 	"\rcompensations\x18\x02 \x01(\x05R\rcompensations\x12\x18\n" +
-	"\awarning\x18\x03 \x01(\tR\awarning\"\x88\x01\n" +
+	"\awarning\x18\x03 \x01(\tR\awarning\"\x9e\x01\n" +
 	"\x16CancelExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x12\x14\n" +
-	"\x05force\x18\x04 \x01(\bR\x05force\"O\n" +
+	"\x05force\x18\x04 \x01(\bR\x05force\x12\x14\n" +
+	"\x05final\x18\x05 \x01(\bR\x05final\"r\n" +
 	"\x17CancelExecutionResponse\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\tR\bposition\x12\x18\n" +
-	"\awarning\x18\x02 \x01(\tR\awarning\"\x88\x02\n" +
+	"\awarning\x18\x02 \x01(\tR\awarning\x12!\n" +
+	"\fmay_continue\x18\x03 \x01(\bR\vmayContinue\"\x88\x02\n" +
 	"\x17RestartExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x16\n" +
 	"\x06latest\x18\x02 \x01(\bR\x06latest\x12\x1d\n" +
@@ -7688,7 +7745,7 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\bposition\x18\x01 \x01(\tR\bposition\x12\x18\n" +
 	"\awarning\x18\x02 \x01(\tR\awarning\x12+\n" +
 	"\x04plan\x18\x03 \x01(\v2\x17.pawl.api.v1.RepairPlanR\x04plan\x121\n" +
-	"\askipped\x18K \x03(\v2\x17.pawl.api.v1.WaitReasonR\askipped\"\xfb\x02\n" +
+	"\askipped\x18K \x03(\v2\x17.pawl.api.v1.WaitReasonR\askipped\"\xa6\x03\n" +
 	"\x12ResolveCallRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x12\n" +
 	"\x04call\x18\x02 \x01(\tR\x04call\x12>\n" +
@@ -7698,7 +7755,8 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x06reason\x18\x06 \x01(\tR\x06reason\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\a \x01(\tR\trequestId\x12\x17\n" +
-	"\adry_run\x18\b \x01(\bR\x06dryRun\"p\n" +
+	"\adry_run\x18\b \x01(\bR\x06dryRun\x12\x1c\n" +
+	"\tconfirmed\x18\t \x01(\bR\tconfirmed\"}\n" +
 	"\x06Action\x12\x16\n" +
 	"\x12ACTION_UNSPECIFIED\x10\x00\x12\n" +
 	"\n" +
@@ -7707,7 +7765,8 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x05AGAIN\x10\x03\x12\f\n" +
 	"\bHAPPENED\x10\x04\x12\x10\n" +
 	"\fNOT_HAPPENED\x10\x05\x12\f\n" +
-	"\bNEW_WORK\x10\x06\"r\n" +
+	"\bNEW_WORK\x10\x06\x12\v\n" +
+	"\aABANDON\x10\a\"r\n" +
 	"\x13ResolveCallResponse\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\tR\bposition\x12\x18\n" +
 	"\awarning\x18\x02 \x01(\tR\awarning\x12%\n" +
@@ -7812,7 +7871,7 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x1bDeleteExecutionTreeResponse\x12\x18\n" +
 	"\adeleted\x18\x01 \x01(\rR\adeleted\x12#\n" +
 	"\rexecution_ids\x18\x02 \x03(\tR\fexecutionIds\x12\x1a\n" +
-	"\bposition\x18\x03 \x01(\tR\bposition\"\xb4\b\n" +
+	"\bposition\x18\x03 \x01(\tR\bposition\"\xcb\b\n" +
 	"\x15BulkExecutionsRequest\x12;\n" +
 	"\x04verb\x18\x01 \x01(\x0e2'.pawl.api.v1.BulkExecutionsRequest.VerbR\x04verb\x12#\n" +
 	"\rexecution_ids\x18\x02 \x03(\tR\fexecutionIds\x12\x16\n" +
@@ -7838,7 +7897,8 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x05steps\x18\x14 \x03(\tR\x05steps\x12\x15\n" +
 	"\x05build\x18\xaa\x01 \x01(\tR\x05build\x12\x15\n" +
 	"\x05drain\x18\xab\x01 \x01(\bR\x05drain\x12\x13\n" +
-	"\x04once\x18\xac\x01 \x01(\bR\x04once\x1a:\n" +
+	"\x04once\x18\xac\x01 \x01(\bR\x04once\x12\x15\n" +
+	"\x05final\x18\xad\x01 \x01(\bR\x05final\x1a:\n" +
 	"\fConfirmEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe8\x01\n" +

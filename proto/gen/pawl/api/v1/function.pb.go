@@ -1988,9 +1988,9 @@ func (*ListFeaturesRequest) Descriptor() ([]byte, []int) {
 
 type ListFeaturesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Any of builds, cancel_once, checkpoints, compensation_selection, forward_only, inline_steps, interaction,
-	// keep_keys, message_order, namespaces, repairs, request_context, rerun_all_later, rerun_result, skipped_time,
-	// step_defaults, task_logs, tools and triggers.
+	// Any of builds, cancel_final, cancel_once, checkpoints, compensation_selection, forward_only, inline_steps,
+	// interaction, keep_keys, message_order, namespaces, repairs, request_context, rerun_all_later, rerun_result,
+	// skipped_time, stall_exits, step_defaults, task_logs, tools and triggers.
 	Features      []string `protobuf:"bytes,1,rep,name=features,proto3" json:"features,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2187,6 +2187,7 @@ type NewCall struct {
 	Interrupted bool `protobuf:"varint,13,opt,name=interrupted,proto3" json:"interrupted,omitempty"`
 	// COMPENSATION: the reference name of a call whose compensated_by this registration replaces. Under
 	// the rules V0_6, it may also name a step whose compensation was declared after the call.
+	// STEP, TASK: the reference name of a record with not_happened, whose arguments this call corrects.
 	Replaces string `protobuf:"bytes,14,opt,name=replaces,proto3" json:"replaces,omitempty"`
 	// CHILD, START: the idempotency key of the execution. SEND: the deduplication key of the signal.
 	// CALLBACK: the id of its handle. STEP, TASK: identifies the work among the calls with this name.
@@ -2231,7 +2232,9 @@ type NewCall struct {
 	// The server truncates a long value.
 	Location string `protobuf:"bytes,76,opt,name=location,proto3" json:"location,omitempty"`
 	// SIGNAL, CALLBACK, under the rules V0_6: the declaration of the payload's type, as in PayloadFields.
-	Fields        string `protobuf:"bytes,77,opt,name=fields,proto3" json:"fields,omitempty"`
+	Fields string `protobuf:"bytes,77,opt,name=fields,proto3" json:"fields,omitempty"`
+	// STEP, TASK, under the rules V0_6: the call has no effect, so its outcome is never unknown.
+	ReadOnly      bool `protobuf:"varint,78,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2504,6 +2507,13 @@ func (x *NewCall) GetFields() string {
 	return ""
 }
 
+func (x *NewCall) GetReadOnly() bool {
+	if x != nil {
+		return x.ReadOnly
+	}
+	return false
+}
+
 // RecordedCall is the current state of a call.
 type RecordedCall struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2579,8 +2589,13 @@ type RecordedCall struct {
 	ChildKey string `protobuf:"bytes,80,opt,name=child_key,json=childKey,proto3" json:"child_key,omitempty"`
 	// JSON object: the history of the input fields of each step that may still receive input, by its name.
 	ArgumentHistories string `protobuf:"bytes,81,opt,name=argument_histories,json=argumentHistories,proto3" json:"argument_histories,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// STEP, TASK: an operator has recorded that the call had no effect, so the code may correct its arguments.
+	NotHappened bool `protobuf:"varint,82,opt,name=not_happened,json=notHappened,proto3" json:"not_happened,omitempty"`
+	// CHILD: set if the error is that of an earlier execution with the call's key. The text names that execution,
+	// and the calls that prevent a new attempt.
+	EarlierError  string `protobuf:"bytes,83,opt,name=earlier_error,json=earlierError,proto3" json:"earlier_error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RecordedCall) Reset() {
@@ -2868,6 +2883,20 @@ func (x *RecordedCall) GetChildKey() string {
 func (x *RecordedCall) GetArgumentHistories() string {
 	if x != nil {
 		return x.ArgumentHistories
+	}
+	return ""
+}
+
+func (x *RecordedCall) GetNotHappened() bool {
+	if x != nil {
+		return x.NotHappened
+	}
+	return false
+}
+
+func (x *RecordedCall) GetEarlierError() string {
+	if x != nil {
+		return x.EarlierError
 	}
 	return ""
 }
@@ -4115,7 +4144,7 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x06inputs\x18\x04 \x01(\bR\x06inputs\"_\n" +
 	"\x11ListCallsResponse\x12.\n" +
 	"\ajournal\x18\x01 \x01(\v2\x14.pawl.api.v1.JournalR\ajournal\x12\x1a\n" +
-	"\bposition\x18\x02 \x01(\tR\bposition\"\xba\b\n" +
+	"\bposition\x18\x02 \x01(\tR\bposition\"\xd7\b\n" +
 	"\aNewCall\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12)\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x15.pawl.api.v1.CallKindR\x04kind\x12\x12\n" +
@@ -4153,11 +4182,13 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"movedValue\x12!\n" +
 	"\fraise_errors\x18K \x01(\bR\vraiseErrors\x12\x1a\n" +
 	"\blocation\x18L \x01(\tR\blocation\x12\x16\n" +
-	"\x06fields\x18M \x01(\tR\x06fields\"6\n" +
+	"\x06fields\x18M \x01(\tR\x06fields\x12\x1b\n" +
+	"\tread_only\x18N \x01(\bR\breadOnly\"6\n" +
 	"\vKeyConflict\x12\b\n" +
 	"\x04JOIN\x10\x00\x12\b\n" +
 	"\x04FAIL\x10\x01\x12\x13\n" +
-	"\x0fFAIL_IF_RUNNING\x10\x02\"\xd6\t\n" +
+	"\x0fFAIL_IF_RUNNING\x10\x02\"\x9e\n" +
+	"\n" +
 	"\fRecordedCall\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x10\n" +
 	"\x03ref\x18\x02 \x01(\tR\x03ref\x12)\n" +
@@ -4197,7 +4228,9 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\fkeeps_signal\x18N \x01(\bR\vkeepsSignal\x12\x14\n" +
 	"\x05input\x18O \x01(\tR\x05input\x12\x1b\n" +
 	"\tchild_key\x18P \x01(\tR\bchildKey\x12-\n" +
-	"\x12argument_histories\x18Q \x01(\tR\x11argumentHistories\"X\n" +
+	"\x12argument_histories\x18Q \x01(\tR\x11argumentHistories\x12!\n" +
+	"\fnot_happened\x18R \x01(\bR\vnotHappened\x12#\n" +
+	"\rearlier_error\x18S \x01(\tR\fearlierError\"X\n" +
 	"\aOutcome\x12\b\n" +
 	"\x04OPEN\x10\x00\x12\r\n" +
 	"\tCOMPLETED\x10\x01\x12\n" +
