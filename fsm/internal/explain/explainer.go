@@ -11,7 +11,7 @@ const (
 	// MaxNamed bounds the tasks, executions and steps that a reason names.
 	MaxNamed = 10
 	// MaxText limits the text of a reason that advises a repair. Other texts have at most command.MaxReason bytes.
-	MaxText = 3 * command.MaxReason
+	MaxText = 4 * command.MaxReason
 	// MaxReasons bounds the reasons of one explanation.
 	MaxReasons = 1000
 	// MaxSteps bounds the records and rows that one explanation looks at.
