@@ -428,6 +428,41 @@
       output: timed out after 20000ms
       hangs: true
 
+- kind: accepted
+  guide: Removes a field and adds an unrelated one
+  change: A forward-only function stalls if a stored result has a removed field and lacks a new one.
+  corrects: A renamed field got its default, so an order paid the wrong amount. Both changes look the same.
+  failures:
+    - {programs: [0.6.0 manual/python/test_forward_edges.py], test: "test_a_deployment_removes_one_field_and_adds_another", output: STALLED}
+
+- kind: accepted
+  guide: Lets a forward-only function time out
+  change: A wait that keeps an unreadable signal stalls instead of failing its function.
+  corrects: A shipped order was refunded, although its signal had arrived.
+  failures:
+    - {programs: [0.6.0 manual/python/test_forward_edges.py], test: "test_a_wait_times_out_after_an_invalid_signal", output: STALLED}
+
+- kind: accepted
+  guide: Resolves a call with a result of another type
+  change: The server refuses a result that the code would misread.
+  corrects: The function continued with empty values, or stalled permanently.
+  failures:
+    - {programs: [0.6.0 manual/python/test_forward_edges.py], test: "test_an_operator_supplies_a_result_of_another_type", output: does not fit the type}
+
+- kind: accepted
+  guide: Relies on a callback's timeout
+  change: A callback's relative timeout stands still while a step with its handle fails.
+  corrects: An outage expired the callback before its URL was sent, and the order was refunded.
+  failures:
+    - {programs: [0.6.0 manual/python/test_forward_edges.py], test: "test_a_callback_times_out_while_its_sender_fails", output: the callback still waits}
+
+- kind: accepted
+  guide: Recovers from an outage of 23 to 24 hours
+  change: The default retries of a step end 23 hours after its first dispatch.
+  corrects: The last retries came after providers had forgotten the idempotency key, so they could pay twice.
+  failures:
+    - {programs: [0.6.0 manual/python/test_forward_edges.py], test: "test_a_step_recovers_from_an_outage[23.5]", output: the step is parked}
+
 # Contradictions between 0.5.0 and 0.6.0 in which the behaviour of 0.6.0 stays
 
 - kind: break
