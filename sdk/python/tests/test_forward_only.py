@@ -133,7 +133,7 @@ def test_retry_skips_a_call_that_needs_resolve(shared_sandbox, action, expected)
     shared_sandbox.wait_stalled(order)
     broken.clear()
     (skipped,) = order.retry_stalled()
-    assert set(skipped.remedy.actions) == {"result", "error", "again"}
+    assert set(skipped.remedy.actions) == {"result", "error", "again", "not_happened"}
     with pytest.raises(ValueError, match="exactly one of"):
         order.resolve("take_money", happened=True, **action)
     order.resolve(skipped.remedy.call_id, **action)

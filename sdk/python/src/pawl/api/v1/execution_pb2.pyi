@@ -13,7 +13,7 @@ from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Map
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class Execution(_message.Message):
-    __slots__ = ("id", "definition", "version", "status", "reason", "created", "updated", "ended", "input", "output", "variables", "correlation", "priority", "key", "created_by", "parent_task_id", "failed_refs", "failed_task_id", "task_count", "unread_message_count", "failure_workflow_id", "failed_execution_id", "failure_workflow_error", "started_by", "function", "canceling", "superseded_by", "policy", "policy_key", "compensating", "compensated", "trace_id", "trace_url", "stalled", "stall_reason", "failed_compensations", "changed_arguments", "context", "stall_error", "delayed_until", "entity", "entity_key", "request_function", "request_target_id", "parked_calls", "unknown_outcomes", "assumed_retries", "different_inputs", "remaining_effects", "undelivered_calls", "uncertain_calls", "build", "earlier_round_compensations", "forward_only", "stalled_at", "blocking_stall", "canceled")
+    __slots__ = ("id", "definition", "version", "status", "reason", "created", "updated", "ended", "input", "output", "variables", "correlation", "priority", "key", "created_by", "parent_task_id", "failed_refs", "failed_task_id", "task_count", "unread_message_count", "failure_workflow_id", "failed_execution_id", "failure_workflow_error", "started_by", "function", "canceling", "superseded_by", "policy", "policy_key", "compensating", "compensated", "trace_id", "trace_url", "stalled", "stall_reason", "failed_compensations", "changed_arguments", "context", "stall_error", "delayed_until", "entity", "entity_key", "request_function", "request_target_id", "parked_calls", "unknown_outcomes", "assumed_retries", "different_inputs", "remaining_effects", "undelivered_calls", "uncertain_calls", "build", "earlier_round_compensations", "forward_only", "stalled_at", "blocking_stall", "canceled", "caught_cancellations")
     class Status(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         STATUS_UNSPECIFIED: _ClassVar[Execution.Status]
@@ -94,6 +94,7 @@ class Execution(_message.Message):
     STALLED_AT_FIELD_NUMBER: _ClassVar[int]
     BLOCKING_STALL_FIELD_NUMBER: _ClassVar[int]
     CANCELED_FIELD_NUMBER: _ClassVar[int]
+    CAUGHT_CANCELLATIONS_FIELD_NUMBER: _ClassVar[int]
     id: str
     definition: str
     version: int
@@ -151,7 +152,8 @@ class Execution(_message.Message):
     stalled_at: str
     blocking_stall: str
     canceled: bool
-    def __init__(self, id: _Optional[str] = ..., definition: _Optional[str] = ..., version: _Optional[int] = ..., status: _Optional[_Union[Execution.Status, str]] = ..., reason: _Optional[str] = ..., created: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., updated: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., ended: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., input: _Optional[str] = ..., output: _Optional[str] = ..., variables: _Optional[str] = ..., correlation: _Optional[str] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., created_by: _Optional[str] = ..., parent_task_id: _Optional[str] = ..., failed_refs: _Optional[_Iterable[str]] = ..., failed_task_id: _Optional[str] = ..., task_count: _Optional[int] = ..., unread_message_count: _Optional[int] = ..., failure_workflow_id: _Optional[str] = ..., failed_execution_id: _Optional[str] = ..., failure_workflow_error: _Optional[str] = ..., started_by: _Optional[str] = ..., function: bool = ..., canceling: bool = ..., superseded_by: _Optional[str] = ..., policy: _Optional[str] = ..., policy_key: _Optional[str] = ..., compensating: bool = ..., compensated: bool = ..., trace_id: _Optional[str] = ..., trace_url: _Optional[str] = ..., stalled: bool = ..., stall_reason: _Optional[str] = ..., failed_compensations: _Optional[int] = ..., changed_arguments: _Optional[_Iterable[str]] = ..., context: _Optional[_Mapping[str, str]] = ..., stall_error: _Optional[str] = ..., delayed_until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., entity: _Optional[str] = ..., entity_key: _Optional[str] = ..., request_function: _Optional[str] = ..., request_target_id: _Optional[str] = ..., parked_calls: _Optional[int] = ..., unknown_outcomes: _Optional[int] = ..., assumed_retries: _Optional[int] = ..., different_inputs: _Optional[int] = ..., remaining_effects: _Optional[int] = ..., undelivered_calls: _Optional[int] = ..., uncertain_calls: _Optional[_Iterable[_Union[_call_pb2.UncertainCall, _Mapping]]] = ..., build: _Optional[str] = ..., earlier_round_compensations: _Optional[int] = ..., forward_only: bool = ..., stalled_at: _Optional[str] = ..., blocking_stall: _Optional[str] = ..., canceled: bool = ...) -> None: ...
+    caught_cancellations: int
+    def __init__(self, id: _Optional[str] = ..., definition: _Optional[str] = ..., version: _Optional[int] = ..., status: _Optional[_Union[Execution.Status, str]] = ..., reason: _Optional[str] = ..., created: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., updated: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., ended: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., input: _Optional[str] = ..., output: _Optional[str] = ..., variables: _Optional[str] = ..., correlation: _Optional[str] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., created_by: _Optional[str] = ..., parent_task_id: _Optional[str] = ..., failed_refs: _Optional[_Iterable[str]] = ..., failed_task_id: _Optional[str] = ..., task_count: _Optional[int] = ..., unread_message_count: _Optional[int] = ..., failure_workflow_id: _Optional[str] = ..., failed_execution_id: _Optional[str] = ..., failure_workflow_error: _Optional[str] = ..., started_by: _Optional[str] = ..., function: bool = ..., canceling: bool = ..., superseded_by: _Optional[str] = ..., policy: _Optional[str] = ..., policy_key: _Optional[str] = ..., compensating: bool = ..., compensated: bool = ..., trace_id: _Optional[str] = ..., trace_url: _Optional[str] = ..., stalled: bool = ..., stall_reason: _Optional[str] = ..., failed_compensations: _Optional[int] = ..., changed_arguments: _Optional[_Iterable[str]] = ..., context: _Optional[_Mapping[str, str]] = ..., stall_error: _Optional[str] = ..., delayed_until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., entity: _Optional[str] = ..., entity_key: _Optional[str] = ..., request_function: _Optional[str] = ..., request_target_id: _Optional[str] = ..., parked_calls: _Optional[int] = ..., unknown_outcomes: _Optional[int] = ..., assumed_retries: _Optional[int] = ..., different_inputs: _Optional[int] = ..., remaining_effects: _Optional[int] = ..., undelivered_calls: _Optional[int] = ..., uncertain_calls: _Optional[_Iterable[_Union[_call_pb2.UncertainCall, _Mapping]]] = ..., build: _Optional[str] = ..., earlier_round_compensations: _Optional[int] = ..., forward_only: bool = ..., stalled_at: _Optional[str] = ..., blocking_stall: _Optional[str] = ..., canceled: bool = ..., caught_cancellations: _Optional[int] = ...) -> None: ...
 
 class UnreadMessage(_message.Message):
     __slots__ = ("id", "received", "body", "name", "request_execution_id")
@@ -651,24 +653,28 @@ class ResolveCompensationsResponse(_message.Message):
     def __init__(self, position: _Optional[str] = ..., compensations: _Optional[int] = ..., warning: _Optional[str] = ...) -> None: ...
 
 class CancelExecutionRequest(_message.Message):
-    __slots__ = ("execution_id", "reason", "request_id", "force")
+    __slots__ = ("execution_id", "reason", "request_id", "force", "final")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     FORCE_FIELD_NUMBER: _ClassVar[int]
+    FINAL_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     reason: str
     request_id: str
     force: bool
-    def __init__(self, execution_id: _Optional[str] = ..., reason: _Optional[str] = ..., request_id: _Optional[str] = ..., force: bool = ...) -> None: ...
+    final: bool
+    def __init__(self, execution_id: _Optional[str] = ..., reason: _Optional[str] = ..., request_id: _Optional[str] = ..., force: bool = ..., final: bool = ...) -> None: ...
 
 class CancelExecutionResponse(_message.Message):
-    __slots__ = ("position", "warning")
+    __slots__ = ("position", "warning", "may_continue")
     POSITION_FIELD_NUMBER: _ClassVar[int]
     WARNING_FIELD_NUMBER: _ClassVar[int]
+    MAY_CONTINUE_FIELD_NUMBER: _ClassVar[int]
     position: str
     warning: str
-    def __init__(self, position: _Optional[str] = ..., warning: _Optional[str] = ...) -> None: ...
+    may_continue: bool
+    def __init__(self, position: _Optional[str] = ..., warning: _Optional[str] = ..., may_continue: bool = ...) -> None: ...
 
 class RestartExecutionRequest(_message.Message):
     __slots__ = ("execution_id", "latest", "request_id", "reason", "dry_run", "confirm", "require_confirmation", "build")
@@ -737,7 +743,7 @@ class RetryExecutionResponse(_message.Message):
     def __init__(self, position: _Optional[str] = ..., warning: _Optional[str] = ..., plan: _Optional[_Union[_repair_pb2.RepairPlan, _Mapping]] = ..., skipped: _Optional[_Iterable[_Union[WaitReason, _Mapping]]] = ...) -> None: ...
 
 class ResolveCallRequest(_message.Message):
-    __slots__ = ("execution_id", "call", "action", "result", "error", "reason", "request_id", "dry_run")
+    __slots__ = ("execution_id", "call", "action", "result", "error", "reason", "request_id", "dry_run", "confirmed")
     class Action(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         ACTION_UNSPECIFIED: _ClassVar[ResolveCallRequest.Action]
@@ -747,6 +753,7 @@ class ResolveCallRequest(_message.Message):
         HAPPENED: _ClassVar[ResolveCallRequest.Action]
         NOT_HAPPENED: _ClassVar[ResolveCallRequest.Action]
         NEW_WORK: _ClassVar[ResolveCallRequest.Action]
+        ABANDON: _ClassVar[ResolveCallRequest.Action]
     ACTION_UNSPECIFIED: ResolveCallRequest.Action
     RESULT: ResolveCallRequest.Action
     ERROR: ResolveCallRequest.Action
@@ -754,6 +761,7 @@ class ResolveCallRequest(_message.Message):
     HAPPENED: ResolveCallRequest.Action
     NOT_HAPPENED: ResolveCallRequest.Action
     NEW_WORK: ResolveCallRequest.Action
+    ABANDON: ResolveCallRequest.Action
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     CALL_FIELD_NUMBER: _ClassVar[int]
     ACTION_FIELD_NUMBER: _ClassVar[int]
@@ -762,6 +770,7 @@ class ResolveCallRequest(_message.Message):
     REASON_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     DRY_RUN_FIELD_NUMBER: _ClassVar[int]
+    CONFIRMED_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     call: str
     action: ResolveCallRequest.Action
@@ -770,7 +779,8 @@ class ResolveCallRequest(_message.Message):
     reason: str
     request_id: str
     dry_run: bool
-    def __init__(self, execution_id: _Optional[str] = ..., call: _Optional[str] = ..., action: _Optional[_Union[ResolveCallRequest.Action, str]] = ..., result: _Optional[str] = ..., error: _Optional[str] = ..., reason: _Optional[str] = ..., request_id: _Optional[str] = ..., dry_run: bool = ...) -> None: ...
+    confirmed: bool
+    def __init__(self, execution_id: _Optional[str] = ..., call: _Optional[str] = ..., action: _Optional[_Union[ResolveCallRequest.Action, str]] = ..., result: _Optional[str] = ..., error: _Optional[str] = ..., reason: _Optional[str] = ..., request_id: _Optional[str] = ..., dry_run: bool = ..., confirmed: bool = ...) -> None: ...
 
 class ResolveCallResponse(_message.Message):
     __slots__ = ("position", "warning", "result_problem")
@@ -999,7 +1009,7 @@ class DeleteExecutionTreeResponse(_message.Message):
     def __init__(self, deleted: _Optional[int] = ..., execution_ids: _Optional[_Iterable[str]] = ..., position: _Optional[str] = ...) -> None: ...
 
 class BulkExecutionsRequest(_message.Message):
-    __slots__ = ("verb", "execution_ids", "reason", "trigger_failure_workflow", "latest", "resume_subworkflows", "force", "ref", "input", "output", "append", "correlation", "request_id", "version", "dry_run", "retries_only", "task_type", "confirm", "require_confirmation", "steps", "build", "drain", "once")
+    __slots__ = ("verb", "execution_ids", "reason", "trigger_failure_workflow", "latest", "resume_subworkflows", "force", "ref", "input", "output", "append", "correlation", "request_id", "version", "dry_run", "retries_only", "task_type", "confirm", "require_confirmation", "steps", "build", "drain", "once", "final")
     class Verb(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         VERB_UNSPECIFIED: _ClassVar[BulkExecutionsRequest.Verb]
@@ -1064,6 +1074,7 @@ class BulkExecutionsRequest(_message.Message):
     BUILD_FIELD_NUMBER: _ClassVar[int]
     DRAIN_FIELD_NUMBER: _ClassVar[int]
     ONCE_FIELD_NUMBER: _ClassVar[int]
+    FINAL_FIELD_NUMBER: _ClassVar[int]
     verb: BulkExecutionsRequest.Verb
     execution_ids: _containers.RepeatedScalarFieldContainer[str]
     reason: str
@@ -1087,7 +1098,8 @@ class BulkExecutionsRequest(_message.Message):
     build: str
     drain: bool
     once: bool
-    def __init__(self, verb: _Optional[_Union[BulkExecutionsRequest.Verb, str]] = ..., execution_ids: _Optional[_Iterable[str]] = ..., reason: _Optional[str] = ..., trigger_failure_workflow: bool = ..., latest: bool = ..., resume_subworkflows: bool = ..., force: bool = ..., ref: _Optional[str] = ..., input: _Optional[str] = ..., output: _Optional[str] = ..., append: bool = ..., correlation: _Optional[str] = ..., request_id: _Optional[str] = ..., version: _Optional[int] = ..., dry_run: bool = ..., retries_only: bool = ..., task_type: _Optional[str] = ..., confirm: _Optional[_Mapping[str, str]] = ..., require_confirmation: bool = ..., steps: _Optional[_Iterable[str]] = ..., build: _Optional[str] = ..., drain: bool = ..., once: bool = ...) -> None: ...
+    final: bool
+    def __init__(self, verb: _Optional[_Union[BulkExecutionsRequest.Verb, str]] = ..., execution_ids: _Optional[_Iterable[str]] = ..., reason: _Optional[str] = ..., trigger_failure_workflow: bool = ..., latest: bool = ..., resume_subworkflows: bool = ..., force: bool = ..., ref: _Optional[str] = ..., input: _Optional[str] = ..., output: _Optional[str] = ..., append: bool = ..., correlation: _Optional[str] = ..., request_id: _Optional[str] = ..., version: _Optional[int] = ..., dry_run: bool = ..., retries_only: bool = ..., task_type: _Optional[str] = ..., confirm: _Optional[_Mapping[str, str]] = ..., require_confirmation: bool = ..., steps: _Optional[_Iterable[str]] = ..., build: _Optional[str] = ..., drain: bool = ..., once: bool = ..., final: bool = ...) -> None: ...
 
 class BulkExecutionsResponse(_message.Message):
     __slots__ = ("results", "position")
