@@ -324,7 +324,7 @@ class Target(Startable[P, T]):
         call = Call(self._kind, self.name, text, digest_value(value, text), self.was, self.version)
         call.refusal, call.foreign = refusal, self._foreign
         if branch.machine.matcher.loaded and branch.machine.forward_only:
-            call.compares_input, call.arguments = True, self._with_defaults(value)
+            call.arguments, call.with_defaults = value, self._with_defaults
         if self._raise_errors and (invocation := current_invocation.get()) is not None:
             call.raise_errors = invocation.code.forward_only
         if (options := self._options) is not None:

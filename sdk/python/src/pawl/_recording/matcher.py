@@ -129,7 +129,7 @@ class RecordingMatcher(Matcher):
     def _equal_record(self, call: Call) -> Record | None:
         if record := self.exact.prefer_after_failure(call, None):
             return record
-        if call.compares_input and (record := self._equal_by_defaults(call)):
+        if call.with_defaults and (record := self._equal_by_defaults(call)):
             return record
         for name in (call.name, *call.was):
             if (group := self._groups.get((name, call.kind, False))) and (record := group.with_digest(call.digest)):

@@ -30,7 +30,8 @@ class Parameters(dict[str, Any]):
 
 def match_by_defaults(records: deque[Record], call: Call) -> Record | None:
     """Returns the oldest unused record that equals the call, except for fields that hold their defaults in the call."""
-    current = None
+    assert call.with_defaults is not None
+    current, arguments = None, call.with_defaults(call.arguments)
     for record in islice(records, _MAX_COMPARED_RECORDS):
         if record.future is not None or (call.kind in KEYED and record.key and record.key != call.key):
             continue
@@ -42,16 +43,16 @@ def match_by_defaults(records: deque[Record], call: Call) -> Record | None:
         recorded = _recorded_input(record)
         if call.kind == SEND and recorded == current:  # Only the digest shows that the signal has another key.
             continue
-        if _difference(recorded, current, call.arguments, "") is None:
+        if _difference(recorded, current, arguments, "") is None:
             return record
     return None
 
 
 def changed_field(call: Call, record: Record) -> str:
     """Returns a remark that names the first field in which a call differs from a record, or the empty string."""
-    if not call.compares_input or not record.input:
+    if call.with_defaults is None or not record.input:
         return ""
-    path = _difference(_recorded_input(record), _parse(call.input), call.arguments, "")
+    path = _difference(_recorded_input(record), _parse(call.input), call.with_defaults(call.arguments), "")
     return f" (the field {path[1:]} differs)" if path and path != ".result" else ""
 
 

@@ -258,31 +258,6 @@ class Matcher:
         """
         if not self.loaded:
             return None
-        if not call.compares_input or (equal := self._equal_by_defaults(call)) is None:
-            return self._match_digest(call)
-        digest, call.digest = call.digest, equal.digest  # The indexes have the recorded digest.
-        try:
-            record = self._match_digest(call)
-        finally:
-            call.digest = digest
-        if record is not None and record.digest == equal.digest:
-            record.digest = digest  # Later checks treat the record as equal.
-        return record
-
-    def _equal_by_defaults(self, call: Call) -> Record | None:
-        """Returns the oldest record that equals the call, if it has another digest because it lacks optional fields."""
-        found = None
-        for name in (call.name, *call.was):
-            group = self._groups.get((name, call.kind, False))
-            if group is None or (oldest := first_unused(group.records)) is None:
-                continue
-            if oldest.digest != call.digest and not self.has_inputs:
-                self.needs_inputs = True
-                raise Stall("the function must be replayed with the recorded arguments")
-            found = older(found, oldest if oldest.digest == call.digest else match_by_defaults(group.records, call))
-        return None if found is None or found.digest == call.digest else found
-
-    def _match_digest(self, call: Call) -> Record | None:
         if call.kind == REPLY:
             self.replies.use(call)
         elif call.kind == CALLBACK:
@@ -300,6 +275,8 @@ class Matcher:
                     group.records.popleft()
             same, oldest = older(same, group.with_digest(call.digest)), older(oldest, first_unused(group.records))
             taken = taken or group.taken.get(call.digest)
+        if same is not oldest and call.with_defaults and (equal := self._equal_by_defaults(call)):
+            return self._match_with_digest(call, equal.digest)
         if call.key and call.kind in KEYED:
             same, oldest = self.exact.with_key(call), None
         else:
@@ -325,6 +302,31 @@ class Matcher:
             group.taken[record.digest] = record
         self._order.use(record, by_place=same is None)
         self.skipped.use(record, call)
+        return record
+
+    def _equal_by_defaults(self, call: Call) -> Record | None:
+        """Returns the oldest record that equals the call, if it has another digest because it lacks optional fields."""
+        found = None
+        for name in (call.name, *call.was):
+            group = self._groups.get((name, call.kind, False))
+            if group is None or (oldest := first_unused(group.records)) is None:
+                continue
+            if oldest.digest != call.digest and not self.has_inputs:
+                self.needs_inputs = True
+                raise Stall("the function must be replayed with the recorded arguments")
+            found = older(found, oldest if oldest.digest == call.digest else match_by_defaults(group.records, call))
+        return None if found is None or found.digest == call.digest else found
+
+    def _match_with_digest(self, call: Call, recorded: int) -> Record | None:
+        """Matches the call as if it had the recorded digest, which is the key of the indexes."""
+        own = call.digest, call.with_defaults
+        call.digest, call.with_defaults = recorded, None
+        try:
+            record = Matcher.match(self, call)  # A subclass must see each call only once.
+        finally:
+            call.digest, call.with_defaults = own
+        if record is not None and record.digest == recorded:
+            record.digest = call.digest  # Later checks treat the record as equal.
         return record
 
     def _fits_by_place(self, call: Call, record: Record) -> bool:

@@ -119,8 +119,9 @@ class Call:
     location: str = ""  # the application's source line
     fields: str = ""  # the declaration of the type of a signal or a callback
     foreign: bool = False  # Another program declares the result, so the caller's type may be a partial model.
-    compares_input: bool = False  # A record may lack the fields that hold their defaults in arguments.
-    arguments: Any = None  # the value that input encodes, if compares_input is set
+    # These two are set only if the call may match a record that lacks its optional fields.
+    arguments: Any = None  # the value that input encodes
+    with_defaults: Callable[[Any], Any] | None = None  # adds the defaults of the parameters to arguments
 
     @property
     def address(self) -> Address:
