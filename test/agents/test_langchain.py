@@ -337,6 +337,15 @@ def test_a_tool_that_changes_the_state_in_place_is_parked(sandbox):
     run.terminate()
 
 
+@pytest.mark.parametrize("result", ["r-17", {"receipt": "r-17", "message": "sent"}])
+def test_resolve_takes_the_plain_return_value_of_a_langchain_tool(sandbox, result):
+    model.play(call("tamper"), "done")
+    run = start(sandbox, last_text)
+    run.resolve(sandbox.wait_stalled(run)[0].remedy.call_id, result=result)
+    assert run.result() == "done"
+    assert "r-17" in str(model.tool_results())
+
+
 @pytest.mark.parametrize(
     ("run", "reason"),
     [

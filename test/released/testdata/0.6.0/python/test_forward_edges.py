@@ -56,10 +56,8 @@ def test_a_callback_times_out_after_a_sender_that_has_ended():
     @pawl.durable
     def review(fails: bool) -> str:
         answer = pawl.callback(timeout=timedelta(hours=1))
-        try:
+        with contextlib.suppress(pawl.StepFailed):
             send_link.options(on_error="raise")(answer.handle, fails)
-        except pawl.StepFailed:
-            pass
         try:
             return str(answer.result())
         except pawl.TimedOut:
