@@ -1,6 +1,7 @@
 package service
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/expr"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/transport/internal/gate"
 	"github.com/pawlhq/pawl/transport/internal/node"
@@ -73,7 +75,8 @@ func appendPayload(list []fsm.PayloadFields, p fsm.PayloadFields, declared *apiv
 	if declared == nil {
 		return list
 	}
-	p.Input, p.Result = wire.UsableFields(declared.Input, fsm.MaxPayloadFields), wire.UsableFields(declared.Result, fsm.MaxPayloadFields)
+	p.Input = string(withoutLongDefaults([]byte(wire.UsableFields(declared.Input, fsm.MaxPayloadFields))))
+	p.Result = wire.UsableFields(declared.Result, fsm.MaxPayloadFields)
 	return append(list, p)
 }
 
@@ -111,4 +114,47 @@ func programOfQueues(queues []fsm.Queue) (p fsm.Program) {
 		}
 	}
 	return p
+}
+
+// maxDefaultText is the size of the longest string in a stored default. A longer one could be a credential from the
+// worker's environment.
+const maxDefaultText = 15
+
+// hasLongString reports whether a JSON value has a longer string than maxDefaultText, other than Go's zero time.
+func hasLongString(value []byte) bool {
+	for element := range expr.Elements(value) {
+		if hasLongString(element) {
+			return true
+		}
+	}
+	for _, member := range expr.Members(value) {
+		if hasLongString(member) {
+			return true
+		}
+	}
+	text, _ := expr.Unquote(value)
+	return len(text) > maxDefaultText && text != "0001-01-01T00:00:00Z"
+}
+
+// withoutLongDefaults returns a valid declaration without the defaults that must not be stored.
+func withoutLongDefaults(declaration []byte) []byte {
+	if !bytes.Contains(declaration, []byte(`"=`)) {
+		return declaration
+	}
+	if element, ok := expr.Index(declaration, 0); ok {
+		return slices.Concat([]byte("["), withoutLongDefaults(element), []byte("]"))
+	}
+	if expr.KindOf(declaration) != expr.Map {
+		return declaration
+	}
+	out := []byte("{")
+	for key, value := range expr.Members(declaration) {
+		if !strings.HasPrefix(key, "=") {
+			value = withoutLongDefaults(value)
+		} else if hasLongString(value) {
+			continue
+		}
+		out = append(append(append(expr.AppendString(out, key), ':'), value...), ',')
+	}
+	return append(bytes.TrimSuffix(out, []byte(",")), '}')
 }
