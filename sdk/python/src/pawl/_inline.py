@@ -30,6 +30,7 @@ class _Options(TypedDict, total=False):
     was: str | Iterable[str]
     strict: bool | None
     park: bool
+    read_only: bool
     compensation: Target[..., Any] | None
     retries: int | Retries | None
     timeout: Duration | None
@@ -146,7 +147,8 @@ def inline_step(name: str, returns: Any = Any, **options: Unpack[_Options]) -> I
     Args:
         name: The name of the task type.
         returns: The type to decode the result into. The default is plain JSON.
-        **options: was, strict, park, compensation, retries, timeout, total_timeout and progress_timeout, as in `step`.
+        **options: was, strict, park, read_only, compensation, retries, timeout, total_timeout and progress_timeout,
+            as in `step`.
 
     Raises:
         TypeError, ValueError: An argument is invalid, or the caller is a durable function.

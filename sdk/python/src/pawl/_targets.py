@@ -102,6 +102,7 @@ class Target(Startable[P, T]):
     _conflict = NewCall.JOIN
     _strict_call: bool | None = None
     _raise_errors = False
+    _read_only = False
     _forward_only = False
     _foreign = False  # Another program declares the result.
     _undo: Target[..., Any] | None = None
@@ -325,8 +326,8 @@ class Target(Startable[P, T]):
         call.refusal, call.foreign = refusal, self._foreign
         if branch.machine.matcher.loaded and branch.machine.forward_only:
             call.arguments, call.with_defaults = value, self._with_defaults
-        if self._raise_errors and (invocation := current_invocation.get()) is not None:
-            call.raise_errors = invocation.code.forward_only
+        if (self._raise_errors or self._read_only) and (run := current_invocation.get()) and run.code.forward_only:
+            call.raise_errors, call.read_only = self._raise_errors, self._read_only
         if (options := self._options) is not None:
             call.key, call.millis, call.domain = options.key, options.delay_millis, self._domain
             call.compensated_by = "" if self._undo is None else self._undo.name
@@ -444,6 +445,7 @@ class Step(_Declaration[P, T], Generic[P, R, T]):
         progress_timeout: Duration | None = None,
         park: bool = False,
         shared: bool = False,
+        read_only: bool = False,
     ) -> None:
         super().__init__(body, name)
         if receiver_of(body):
@@ -451,7 +453,7 @@ class Step(_Declaration[P, T], Generic[P, R, T]):
             self._body = self._method.bind_to_resource()
         self.was = (was,) if isinstance(was, str) else tuple(was)
         self.queue, self.strict, self.compensation = self.name, bool(strict), compensation
-        self._declared_strict, self._shared = strict, shared
+        self._declared_strict, self._shared, self._read_only = strict, shared, read_only
         with self._origin.locate_errors():
             self._defaults = step_defaults(
                 retries, timeout=timeout, total_timeout=total_timeout, progress_timeout=progress_timeout
@@ -521,6 +523,8 @@ class Step(_Declaration[P, T], Generic[P, R, T]):
             raise TypeError(f"{error}; if {self._origin} is an instance method, {advice}") from None
 
     def _check_compensation(self, compensation: Target[..., Any]) -> None:
+        if self._read_only:
+            raise ValueError(f"{self.name}: a read_only step has no effect to undo, so it cannot have a compensation")
         if not isinstance(compensation, Target) or compensation._kind != STEP:
             raise TypeError(f"{self.name}: compensation is {compensation!r}; it must be a step")
         if compensation._inline:
@@ -679,8 +683,11 @@ class Remote(Target[..., T]):
 
     _foreign = True
 
-    def __init__(self, kind: CallKind, name: str, returns: Any, version: int = 0, wraps: bool = True) -> None:
+    def __init__(
+        self, kind: CallKind, name: str, returns: Any, version: int = 0, wraps: bool = True, read_only: bool = False
+    ) -> None:
         self._kind, self.name, self._returns, self.version, self._wraps = kind, name, returns, version, wraps
+        self._read_only = read_only
         declare_remote(kind, name)
 
     def __call__(self, /, *args: Any, **kwargs: Any) -> T:
@@ -764,6 +771,7 @@ def step(
     progress_timeout: Duration | None = None,
     park: bool = False,
     shared: bool = False,
+    read_only: bool = False,
 ) -> _StepDecorator: ...
 def step(
     body: Callable[..., Any] | None = None,
@@ -779,6 +787,7 @@ def step(
     progress_timeout: Duration | None = None,
     park: bool = False,
     shared: bool = False,
+    read_only: bool = False,
 ) -> Any:
     """Declares a step: a unit of work with effects, which runs at least once for each call.
 
@@ -804,12 +813,15 @@ def step(
             `Client.resume_parked`. A terminal error still fails the call. Forward-only functions ignore this option.
         shared: Whether any worker that serves the step may run this program's calls of it. By default, they run only
             on workers that serve the calling function, or that serve no function.
+        read_only: Whether the step only reads. A forward-only function may then call it again after a failure or a
+            lost race, and a failed child with a key can run again although this step has completed. Never set it on a
+            step with an effect. It cannot be combined with a compensation. Classic executions ignore it.
 
     Raises:
         TypeError, ValueError: The body or an option is invalid.
     """
     decorate = _StepDecorator(
-        name, was, strict, compensation, retries, timeout, total_timeout, progress_timeout, park, shared
+        name, was, strict, compensation, retries, timeout, total_timeout, progress_timeout, park, shared, read_only
     )
     return decorate if body is None else decorate(body)
 
@@ -885,17 +897,18 @@ def function(
 
 
 @overload
-def remote_step(name: str, returns: type[T]) -> Remote[T]: ...
+def remote_step(name: str, returns: type[T], *, read_only: bool = False) -> Remote[T]: ...
 @overload
-def remote_step(name: str, returns: Any = ...) -> Remote[Any]: ...
-def remote_step(name: str, returns: Any = Any) -> Remote[Any]:
+def remote_step(name: str, returns: Any = ..., *, read_only: bool = False) -> Remote[Any]: ...
+def remote_step(name: str, returns: Any = Any, *, read_only: bool = False) -> Remote[Any]:
     """Refers to a step that another program serves, in any language.
 
     Args:
         name: The name of the task type.
         returns: The type to decode the result into. The default is plain JSON.
+        read_only: Whether the step only reads, as in `step`.
     """
-    return Remote(STEP, name, returns)
+    return Remote(STEP, name, returns, read_only=read_only)
 
 
 @overload
@@ -929,14 +942,15 @@ def workflow(name: str, returns: Any = dict, *, version: int = 0) -> Remote[Any]
 
 
 @overload
-def task(name: str, returns: type[T]) -> Remote[T]: ...
+def task(name: str, returns: type[T], *, read_only: bool = False) -> Remote[T]: ...
 @overload
-def task(name: str, returns: Any = ...) -> Remote[Any]: ...
-def task(name: str, returns: Any = dict) -> Remote[Any]:
+def task(name: str, returns: Any = ..., *, read_only: bool = False) -> Remote[Any]: ...
+def task(name: str, returns: Any = dict, *, read_only: bool = False) -> Remote[Any]:
     """Refers to the task type of any worker, or to a built-in type such as HTTP. It has Conductor's defaults.
 
     Args:
         name: The name of the task type.
         returns: The type to decode the result into. The default is plain JSON.
+        read_only: Whether the task only reads, as in `step`.
     """
-    return Remote(TASK, name, returns, wraps=False)
+    return Remote(TASK, name, returns, wraps=False, read_only=read_only)

@@ -409,7 +409,8 @@ class Machine:
         if call.strict and (refused := self.matcher.refusal_of(call)):
             self.refuse_to_guess(refused_join(refused))
             return
-        if self.strict and call.strict and (earlier := self._repeats.unknown_equal(call)):
+        read_only = call.read_only and self.forward_only
+        if self.strict and call.strict and not read_only and (earlier := self._repeats.unknown_equal(call)):
             self.refuse_to_guess(ambiguous_repeat(call, earlier, self.forward_only))
             return
         self.matcher.name_new_call(call)

@@ -124,6 +124,8 @@ def _add(report: AdvanceReport, call: Call) -> None:
         message.strict = True
     if call.raise_errors:
         message.raise_errors = True
+    if call.read_only and call.kind != COMPENSATION:
+        message.read_only = True
     if call.location:
         message.location = call.location
     if call.fields:

@@ -116,6 +116,7 @@ class Call:
     position: int = 0  # the matcher's position at a new effect
     ref_tag: str = ""  # ends the reference name of a new call; matching ignores it
     raise_errors: bool = False
+    read_only: bool = False
     location: str = ""  # the application's source line
     fields: str = ""  # the declaration of the type of a signal or a callback
     foreign: bool = False  # Another program declares the result, so the caller's type may be a partial model.

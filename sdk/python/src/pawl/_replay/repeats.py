@@ -77,7 +77,9 @@ class Repeats:
 def ambiguous_repeat(call: Call, earlier: Record, forward_only: bool) -> str:
     """Returns the reason why a strict function stalls."""
     remedy = f"call {call.name}.options(key=...) with the same key to retry it, or with another key for new work"
-    if call.kind not in KEYED and forward_only:
+    if call.kind in KEYED and forward_only:
+        remedy += f"; if {call.name} only reads, declare it with read_only=True"
+    elif forward_only:
         remedy = f"wait for the earlier child; for separate work, use {call.name}.options(key=...) only in the new call"
     elif call.kind not in KEYED:  # The recorded child has no key that a later call could join.
         remedy = (
