@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/pawlhq/pawl/fsm/command"
+	"github.com/pawlhq/pawl/fsm/internal/deploy"
 	"github.com/pawlhq/pawl/fsm/internal/state"
 	"github.com/pawlhq/pawl/fsm/internal/view"
 )
@@ -108,5 +109,18 @@ func TestFieldsOfABuildCountFromItsPromotion(t *testing.T) {
 	}
 	if got := changesOf(w.a, payInput); got != "+a|+b-a" {
 		t.Errorf("got %s, want only the promoted builds", got)
+	}
+}
+
+func TestDeletedFunctionOfABuildIsFound(t *testing.T) {
+	f := newDurableRun(t)
+	code := &command.RegisterBuild{Build: "shop/1"}
+	for _, name := range []string{"cart", "checkout", "refund"} {
+		code.Functions = append(code.Functions, command.BuildFunction{RegisterFunction: *registerDurable(name)})
+	}
+	f.must(code)
+	f.must(&command.PromoteBuild{Build: "shop/1", Percent: 100})
+	if got := deploy.RemovedFunctions(f.a, command.Program{Functions: []string{"cart", "checkout"}}, nil); fmt.Sprint(got) != "[refund]" {
+		t.Errorf("got %q, want refund", got)
 	}
 }

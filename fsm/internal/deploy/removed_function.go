@@ -39,11 +39,22 @@ func RemovedFunctions(s *state.State, code command.Program, connected []command.
 		}
 	}
 	for _, n := range best {
-		if d, ok := build.LookupDefinition(s, n.Name, 0); ok && !n.Step && d.ForwardOnly && !slices.Contains(own, n) {
+		if !n.Step && !slices.Contains(own, n) && isForwardOnly(s, n.Name) {
 			removed = append(removed, n.Name)
 		}
 	}
 	return removed
+}
+
+// isForwardOnly reports whether a current build or a worker without a build declares a function as forward-only.
+func isForwardOnly(s *state.State, function string) bool {
+	for _, a := range s.Applications.All() {
+		if f := build.CodeOf(s, a.Current).Function(function, 0); f != nil && f.ForwardOnly {
+			return true
+		}
+	}
+	d, ok := build.LookupDefinition(s, function, 0)
+	return ok && d.ForwardOnly
 }
 
 // codeNames returns the steps of a program, and its functions without their versions.
