@@ -311,6 +311,7 @@ export function invoke<Out>(target: Spec, kind: CallKind, input: unknown, closur
   if (delayMillis) call.millis = BigInt(delayMillis)
   if (closure) call.inline = true
   if (target.raiseErrors && run.reportsForwardOnly) call.raiseErrors = true
+  if (target.readOnly && run.reportsForwardOnly) call.readOnly = true
   const slot = run.call<Out>(call, {
     convert: result,
     closure,

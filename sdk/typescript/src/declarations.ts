@@ -130,6 +130,12 @@ export interface StepOptions extends StepDefaults {
    * serve the calling function, or that serve no function. It has no effect on an inline step or a remote step.
    */
   shared?: boolean
+  /**
+   * Declares that the step only reads. A forward-only function may then call it again after a failure or a lost race,
+   * and a failed child with a key can run again although this step has completed. Never set it on a step with an
+   * effect. It cannot be combined with a compensation. Classic executions ignore it.
+   */
+  readOnly?: boolean
 }
 
 /** Options of {@link fn}. */
@@ -255,6 +261,7 @@ export const optionNames: Record<'step' | 'function', (keyof AnyOptions)[]> = {
     'progressTimeout',
     'park',
     'shared',
+    'readOnly',
   ],
   function: [
     'input',
@@ -358,7 +365,10 @@ export function workflow<In = object | void, Out = JsonObject>(
  * @param name - The task type.
  * @throws `TypeError` if the name or an option is invalid.
  */
-export function task<In = object | void, Out = JsonObject>(name: string, options?: RemoteOptions<Out>): Task<In, Out> {
+export function task<In = object | void, Out = JsonObject>(
+  name: string,
+  options?: RemoteOptions<Out> & Pick<StepOptions, 'readOnly'>,
+): Task<In, Out> {
   const target = describeRemote('task', name, options)
   const bind = (bound: Spec) => (input: In) => invoke<Out>(bound, CallKind.TASK, input)
   return Object.assign(bind(target), { options: (options: StepCallOptions) => bind(withOptions(target, options)) })
@@ -439,6 +449,10 @@ export function describe(kind: Spec['kind'], name: string, options: AnyOptions =
   if (options.compensation !== undefined && (kind !== 'step' || compensation?.kind !== 'step')) {
     throw new TypeError('compensation must be a step, and only a step can have one')
   }
+  const readOnly = options.readOnly === true && (kind === 'step' || kind === 'task')
+  if (compensation && readOnly) {
+    throw new TypeError('a readOnly step has no effect to undo, so it cannot have a compensation')
+  }
   if (compensation) checkNotInline(compensation)
   if (compensation) checkNoOnError(compensation)
   if (compensation?.key) throw new TypeError('a compensation cannot have a key; remove options')
@@ -456,7 +470,7 @@ export function describe(kind: Spec['kind'], name: string, options: AnyOptions =
   const foreign = kind === 'task' || kind === 'workflow'
   const formats = { input: { schema: input }, output: { foreign, schema: output } }
   const specific =
-    kind === 'function' ? functionRules(options) : { strictCall: strict, shared: options.shared === true }
+    kind === 'function' ? functionRules(options) : { strictCall: strict, shared: options.shared === true, readOnly }
   return { kind, name, version, was, dropped, compensation, onContinue, defaults, triggers, ...specific, ...formats }
 }
 

@@ -32,6 +32,8 @@ export interface Spec {
   inline?: boolean
   /** Workers of other functions may run the calls of the step. */
   shared?: boolean
+  /** The step or task has no effect. */
+  readOnly?: boolean
   /** Set if the body calls a method of a resource. */
   method?: { resource: { name: string }; name: string }
   /** The step records its commit in a database. */

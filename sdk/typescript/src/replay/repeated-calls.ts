@@ -41,7 +41,7 @@ export class RepeatedCalls {
       this.noteAssumedRetry(call)
     }
     if (this.mayBeUnknown && isStepOrTask(call.kind) && !call.key) this.newest.set(signature(call), slot.serial)
-    if (!this.machine.config.strict || !call.strict) return undefined
+    if (!this.machine.config.strict || !call.strict || (call.readOnly && this.machine.forwardOnly)) return undefined
     const equal = this.unresolved.get(signature(call)) ?? new Set<Call>()
     const needsKey = this.mayBeUnknown && !call.key && !call.interrupted && !isLoaded(record)
     for (const earlier of needsKey ? equal : []) {
@@ -49,9 +49,10 @@ export class RepeatedCalls {
       const retry = this.machine.forwardOnly
         ? 'first check that the earlier one has had no effect, and then treat the repeat as separate work'
         : 'remove the repeat, let the function fail, and run `pawl execution retry`'
+      const read = this.machine.forwardOnly ? `; if ${call.name} only reads, declare it with { readOnly: true }` : ''
       // A recorded child cannot get a key afterwards.
       const remedy = isStepOrTask(call.kind)
-        ? `use ${call.name}.options({ key }), with the same key for a retry, or with different keys for separate work`
+        ? `use ${call.name}.options({ key }), with the same key for a retry, or with different keys for separate work${read}`
         : `to retry the child, ${retry}; for separate work, use ${call.name}.options({ key }) only in the new call`
       return `the strict function calls ${call.name} again with equal arguments, but the outcome of ${earlier.record.ref} is unknown; ${remedy}`
     }
