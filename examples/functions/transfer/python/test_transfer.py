@@ -20,7 +20,7 @@ def test_crashes_failures_and_cancellations_conserve_money(pawl_sandbox: Sandbox
     canceled = transfer.start("ada", "bob", 30)
     pawl_sandbox.advance()
     assert (ada.state(), bob.state()) == (Account(70), Account(30))
-    canceled.cancel()
+    canceled.cancel(final=True)
     with pytest.raises(pawl.ExecutionFailed):
         canceled.result()
     assert (ada.state(), bob.state()) == (Account(100), Account(0))

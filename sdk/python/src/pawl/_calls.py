@@ -296,7 +296,7 @@ def canceled() -> bool:
 def shield() -> Iterator[None]:
     """Protects the calls in a `with` block from a cancellation, and from the failure of another branch.
 
-    A time limit and `cancel --force` still interrupt them.
+    They also run after a final cancellation. A time limit and `cancel --force` still interrupt them.
     """
     branch = enter("pawl.shield")
     branch.shields += 1

@@ -31,7 +31,7 @@ def durable(
 def durable(body: Callable[..., Any] | None = None, /, **options: Any) -> Any:
     """Declares a forward-only function: an error waits for a fix, and only a decision ends or undoes work.
 
-    A failing step is retried for about a day or up to its own limit, and then waits for an operator. The code receives
+    A failing step is retried for 23 hours or up to its own limit, and then waits for an operator. The code receives
     only `Terminal` errors, unless the call sets `on_error="raise"` in `Target.options`.
 
     The body may run again from its first line at any time, and finished calls then return their recorded results.

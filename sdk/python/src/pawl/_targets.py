@@ -804,7 +804,7 @@ def step(
         strict: Whether a replay that passes other arguments stalls, instead of getting the recorded result. So does
             new code that may repeat a recorded call. By default, a step is strict if its function is.
         compensation: A step with the same parameters that undoes any attempt of this one if the function fails.
-        retries: The number of attempts after the first, or a `Retries` policy. The default is 5, or about a day of
+        retries: The number of attempts after the first, or a `Retries` policy. The default is 5, or 23 hours of
             retries if a forward-only function calls the step without on_error.
         timeout: The time limit of one attempt, which is then retried. By default, there is none.
         total_timeout: The time limit of all attempts and their delays. By default, there is none.

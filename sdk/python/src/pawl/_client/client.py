@@ -187,7 +187,7 @@ class AsyncClient(_Connected):
         Args:
             operation: The name of the operation, such as "cancel".
             ids: The execution ids. They are sent in batches of 1,000.
-            **options: Fields of BulkExecutionsRequest, such as reason, force, dry_run and steps. A repair that
+            **options: Fields of BulkExecutionsRequest, such as reason, force, final, dry_run and steps. A repair that
                 lacks confirmation is skipped, and its error has a `plan`. confirm maps execution ids to digests.
         """
         if isinstance(ids, str):

@@ -217,17 +217,23 @@ class AsyncExecution(Generic[T]):
                 if message.ended:
                     return
 
-    async def cancel(self, reason: str = "", *, force: bool = False) -> None:
+    async def cancel(self, reason: str = "", *, force: bool = False, final: bool = False) -> None:
         """Interrupts a function or a JSON workflow, which runs its compensations and ends.
+
+        Without `final` or `force`, this is only a request, which a function may catch.
 
         Args:
             reason: A note for the execution's history.
             force: Also ends a function that is stalled or ignores the request.
+            final: Lets the execution and its descendants make only shielded calls, and compensates even if the code
+                catches the cancellation and returns. Unlike `force`, it lets shielded clean-up run.
 
         Raises:
             Conflict: The execution has ended in another way.
         """
-        await self._write(pb.CancelExecutionRequest(execution_id=self.id, reason=reason, force=force))
+        if final:
+            await self._link.require("cancel_final")
+        await self._write(pb.CancelExecutionRequest(execution_id=self.id, reason=reason, force=force, final=final))
 
     async def compensations(self) -> list[RemainingCompensation]:
         """Returns the first 1,000 compensations that have failed or did not run."""
@@ -388,6 +394,8 @@ class AsyncExecution(Generic[T]):
         happened: bool = False,
         not_happened: bool = False,
         new_work: bool = False,
+        abandon: bool = False,
+        confirmed: bool = False,
         reason: str = "",
     ) -> None:
         """Applies exactly one action to a call of a forward-only execution. `why` lists the actions that apply.
@@ -398,18 +406,21 @@ class AsyncExecution(Generic[T]):
             error: Fails a waiting call with this message. An empty message delivers the call's last error.
             again: Runs a waiting call again with its idempotency key.
             happened: Records that a call with an unknown outcome has had its effect.
-            not_happened: Records that such a call has had no effect.
+            not_happened: Records that such a call, or a waiting step, has had no effect. The code may then correct the
+                step's arguments. For a completed step of a failed child with a key, the next call runs the step again.
             new_work: Runs a call although an equal call of an earlier round has had its effect.
+            abandon: Ends a step's running attempt as if its worker were lost. A retry has the same idempotency key.
+            confirmed: Confirms not_happened. It is required if the step has completed.
             reason: A note for the execution's history.
 
         Raises:
-            ValueError: No action or more than one is set.
-            Conflict: A worker is running the call, or the action does not apply to it.
+            ValueError: No action or more than one is set, or confirmed is set without not_happened.
+            Conflict: The action does not apply to the call. Only abandon applies while a worker runs it.
         """
         flags = {"again": again, "happened": happened, "not_happened": not_happened, "new_work": new_work}
-        request = resolve_request(result, error, **flags)
+        request = resolve_request(result, error, confirmed, **flags, abandon=abandon)
         request.execution_id, request.call, request.reason = self.id, call, reason
-        await self._link.require("forward_only")
+        await self._link.require("stall_exits" if abandon or confirmed else "forward_only")
         log_resolution(self.id, await self._write(request), self._link.settings.namespace)
 
     async def plan_retry(

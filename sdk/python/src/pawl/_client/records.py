@@ -98,6 +98,8 @@ class ExecutionInfo:
     """The name of the step or child at which the execution is stalled, or "$function" for its own code."""
     canceled: bool = field(default=False, compare=False)
     """Whether the status is TERMINATED because of a cancellation, and no compensation has failed or remains."""
+    caught_cancellations: int = field(default=0, compare=False)
+    """The number of cancellations after which a forward-only function has made an unshielded call, or has returned."""
 
     @classmethod
     def _of(cls, x: execution_pb2.Execution) -> Self:
@@ -127,6 +129,7 @@ class ExecutionInfo:
             x.forward_only,
             x.stalled_at,
             x.canceled,
+            x.caught_cancellations,
         )
 
 

@@ -21,9 +21,9 @@ def retry_request(resume_children: bool, calls: str | Iterable[str], steps: str 
     return pb.RetryExecutionRequest(resume_subworkflows=resume_children, calls=calls, steps=steps)
 
 
-def resolve_request(result: Any, error: str | None, **flags: bool) -> pb.ResolveCallRequest:
+def resolve_request(result: Any, error: str | None, confirmed: bool, **flags: bool) -> pb.ResolveCallRequest:
     """Returns the request for the selected action. Raises ValueError unless exactly one is selected."""
-    for name, flag in flags.items():
+    for name, flag in {**flags, "confirmed": confirmed}.items():
         if not isinstance(flag, bool):
             raise TypeError(f"{name} is {flag!r}; use True, or omit it")
     if not isinstance(error, str | None):
@@ -33,8 +33,10 @@ def resolve_request(result: Any, error: str | None, **flags: bool) -> pb.Resolve
         raise ValueError(
             f"resolve got {' and '.join(selected) or 'no action'}; set exactly one of {', '.join(actions)}"
         )
+    if confirmed and selected != ["not_happened"]:
+        raise ValueError(f"confirmed applies only to not_happened, but the action is {selected[0]}")
     text = "" if result is ... else encode_signal(result)
-    return pb.ResolveCallRequest(action=selected[0].upper(), result=text, error=error)
+    return pb.ResolveCallRequest(action=selected[0].upper(), result=text, error=error, confirmed=confirmed)
 
 
 def log_resolution(execution_id: str, response: pb.ResolveCallResponse, namespace: str) -> None:
@@ -61,6 +63,8 @@ async def send_repair(link: Link, request: Repair) -> Any:
 async def require_bulk_options(link: Link, options: dict[str, Any]) -> None:
     if any(options.get(name) for name in _PLAN_FIELDS - {"dry_run"}):  # Bulk had dry runs before plans.
         await link.require("repairs")
+    if options.get("final"):
+        await link.require("cancel_final")
 
 
 async def resolve_parked(link: Link, request: ResolveParkedRequest) -> int:
