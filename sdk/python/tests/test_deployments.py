@@ -203,4 +203,4 @@ def test_a_call_that_the_run_has_sent_passes_the_uuid_of_a_removed_call():
         order.load(record)
     order.add(Call(STEP, "b"))
     order.use(value, by_place=False)
-    assert "at another place" in order.problem()
+    assert "at another place" in str(order.problem())

@@ -86,9 +86,12 @@ class CallError(PawlError):
         message: The message of the original error.
         data: The data of a `Failure`, or None.
         remaining_effects: The effects of the unsuccessful entity methods among the child and its descendants.
+        earlier_error: Set if a child with a key did not run, because this is the error of an earlier execution with
+            that key. The text names that execution, and the calls that prevent a new attempt.
     """
 
     remaining_effects: tuple[RemainingEffect, ...] = ()
+    earlier_error: str = ""
     _outcome = "failed"
     _entry = 0  # the position of the failure in the journal
     _decided = False  # The call has not set on_error, so in a forward-only execution the failure is terminal.
@@ -120,7 +123,11 @@ class StepTimedOut(TimedOut, StepFailed):
 
 
 class Canceled(CallError):
-    """The cancellation of the execution interrupted a call. Later calls of the code that gets it work normally."""
+    """The cancellation of the execution interrupted a call.
+
+    Code that catches it can make further calls, unless the cancellation is final. `except Exception` and
+    `except CallError` catch it too, so handle a failed call with `except StepFailed`.
+    """
 
     _outcome = "was canceled"
     _of_effect = False  # The call was a step, a task, a child or a start.

@@ -94,8 +94,8 @@ class RecordingMatcher(Matcher):
     def verify(self, returns: bool = False, last_id: int = sys.maxsize) -> list[Record]:
         return [] if self._overrides.active else super().verify(returns, last_id)
 
-    def renamed(self) -> str:
-        return "" if self._overrides.active else super().renamed()
+    def renamed(self, forward_only: bool) -> str:
+        return "" if self._overrides.active else super().renamed(forward_only)
 
     def _claim_legacy_compensation(self, call: Call) -> bool:
         """Reports whether the compensation ran under protocol 1, which recorded its run but not its registration."""

@@ -154,6 +154,8 @@ class Branch:
             self.scope.joined = True
             self.cancellations_seen = self.machine.cancellations
             self.machine.unhandled_cancellation = False
+            if self.machine.cancellation_watch is not None and self.machine.forward_only:
+                self.machine.cancellation_watch.receive(error)
             if error in self.machine.skipped_work:  # It stands for all branches that this one has waited for.
                 self.machine.skipped_work.clear()
         elif isinstance(error, BaseExceptionGroup):

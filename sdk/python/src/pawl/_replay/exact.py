@@ -4,6 +4,7 @@ from collections import deque
 from collections.abc import Collection, Hashable, Iterable
 
 from pawl._replay.arguments import changed_field
+from pawl._replay.corrections import correction_advice, may_correct
 from pawl._replay.reach import TIERS, Reach
 from pawl._replay.records import (
     INBOX_WAITS,
@@ -91,7 +92,10 @@ class ExactIndex:
         return _find(self._by_address, call, (call.digest, call.address))
 
     def with_key(self, call: Call) -> Record | None:
-        """Returns the record of a step with a key. Raises Stall if a required record has other arguments."""
+        """Returns the record of a step with a key. Raises Stall if a required record has other arguments.
+
+        If the call corrects the arguments of the record, the method sets its field replaces.
+        """
         if self._by_key is None:
             records = [r for r in self._loaded if r.kind in KEYED and (r.key or not r.after_failure)]
             self._by_key = _index((r, (r.key, r.digest)) for r in records)
@@ -100,13 +104,17 @@ class ExactIndex:
         keyed, unkeyed = (_find(self._by_key, call, (key, call.digest)) for key in (call.key, ""))
         unkeyed = older(unkeyed, self._within_reach(call, ("", call.digest)))
         if (record := older(keyed, unkeyed)) is None and (changed := _find(self._by_key, call, call.key)):
+            if may_correct(call, changed, self._dropped):
+                call.replaces = changed.ref
+                return changed
             if changed.held and not changed.after_failure:
                 raise Stall(changed_retry(changed) + changed_field(call, changed))
             if not changed.after_failure:
                 raise Stall(
                     f"the function calls {call.name} with the key of the recorded call {changed.ref}, but with other "
                     f"arguments; restore the arguments, or use another key for different work"
-                    + changed_field(call, changed)
+                    + changed_field(call, changed),
+                    forward_advice=correction_advice(changed),
                 )
             call.may_repeat = changed.ref
         return record

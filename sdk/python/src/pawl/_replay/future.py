@@ -13,7 +13,7 @@ from pawl._replay.invocation import current_invocation
 from pawl._replay.records import CANCELED, COMPLETED, SIGNAL, Call, Promise
 from pawl._replay.results import call_error
 from pawl._replay.validation import renamed_output
-from pawl._threads import run_to_end
+from pawl._threads import log, run_to_end
 from pawl.api.v1.function_pb2 import CallNote
 
 T_co = TypeVar("T_co", covariant=True)
@@ -110,6 +110,8 @@ def outcome(branch: Branch, promise: Promise, decoder: Decoder | None) -> Any:
         return promise.value
     if branch.machine.unread.pop(record, None) is not None:
         branch.last_effect = promise
+        if record.earlier_error and not branch.machine.replaying:
+            log.warning("call %s: %s", record.ref, record.earlier_error)
     if record.outcome == CANCELED and branch.must_stop():
         branch.quit()
     if record.outcome != COMPLETED:

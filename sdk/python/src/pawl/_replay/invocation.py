@@ -25,6 +25,7 @@ from pawl._replay.matcher import Declares, Matcher
 from pawl._replay.outbox import Ending
 from pawl._replay.records import CANCELED, COMPLETED, KEYED, RULES, RULES_0_3, Promise
 from pawl._replay.settling import finish_effects, refuse_unfinished_work, settle
+from pawl._replay.swallowed import CancellationWatch
 from pawl._threads import log
 from pawl._tracing import NO_TRACE, TraceContext, attach_trace
 from pawl.api.v1.function_pb2 import CallNote, FunctionRules, RecordedCall
@@ -55,6 +56,9 @@ class Code:
     state_version: StateVersion = FIRST_VERSION
     sampler: CodeSampler | None = None
     message_order: str | None = None
+    # Logs one warning for each source line. It takes the line and the text, and does not affect the execution.
+    warn: Callable[[str, str], None] | None = None
+    watches_cancellations: bool = False
 
     @functools.cached_property
     def selected_rules(self) -> FunctionRules:
@@ -128,7 +132,9 @@ class Invocation:
         matcher.skipped.strict_function, matcher.skipped.strict_steps = code.strict, code.strict_steps
         self.machine = Machine(matcher, calls, known, code.asynchronous)
         self.machine.strict, self.machine.rules = code.strict, code.selected_rules
-        self.machine.input = input
+        self.machine.input, self.machine.warn = input, code.warn
+        if code.watches_cancellations and code.warn is not None:
+            self.machine.cancellation_watch = CancellationWatch(code.warn)
         if code.sampler is not None and code.sampler.has_budget():
             self.machine.sampler = code.sampler
         self.machine.size += code.entity is not None

@@ -54,9 +54,10 @@ from pawl._replay.records import (
     Stall,
 )
 from pawl._replay.registration import declared_registration, relate
-from pawl._replay.repeats import Repeats, ambiguous_repeat, refused_join
+from pawl._replay.repeats import Repeats, ambiguous_repeat, changed_repeat, refused_join
 from pawl._replay.results import derive_value, reply_call
 from pawl._replay.scope import Scope
+from pawl._replay.swallowed import CancellationWatch
 from pawl._replay.validation import Validation
 from pawl.api.v1.function_pb2 import CallNote, RecordedCall
 
@@ -83,6 +84,7 @@ class Machine:
         "abandoned",
         "arrivals",
         "branches",
+        "cancellation_watch",
         "cancellations",
         "clock",
         "defaults",
@@ -117,6 +119,7 @@ class Machine:
         "unhandled_cancellation",
         "unread",
         "value_seed",
+        "warn",
         "warnings",
         "_ambiguous",
         "_repeats",
@@ -142,6 +145,8 @@ class Machine:
         self.rules = RULES_0_4
         self.rules_matter = ""  # describes something that the function does, and on which the releases differ
         self.warnings: set[str] = set()  # problems in the code that the worker has not logged yet
+        self.warn: Callable[[str, str], None] | None = None  # see Code.warn
+        self.cancellation_watch: CancellationWatch | None = None  # set in the test kit
         self.sampler: CodeSampler | None = None
         self.received = 0  # the highest entry that has been delivered
         self.unread_errors: dict[Promise, BaseException] = {}  # of branches whose outcome no code has read
@@ -290,7 +295,8 @@ class Machine:
                 f"the input of {record.ref} has changed, but its compensation would get the recorded arguments; "
                 "restore the input, or guard the change with pawl.since"
             )
-        if record.guess is not None and not record.name.endswith(".model"):  # An agent's model or prompt may change.
+        changed = record.guess is not None and not record.name.endswith(".model")  # An agent's prompt may change.
+        if changed or record.future.record is not record:
             raise Stall(
                 f"the input of {record.ref} has changed, so other work would use its idempotency key; "
                 "restore the input, or guard the change with pawl.since"
@@ -313,10 +319,12 @@ class Machine:
         branch.quit()
 
     def end(self, ending: Ending) -> None:
-        if reason := self.matcher.renamed():
+        if reason := self.matcher.renamed(self.forward_only):
             self.stall(reason, mismatch=True)
         if self._verify(returns=ending.kind in ("return", "continue")) and not self.stopping:
             self.ending, self.stopping = ending, True
+            if self.cancellation_watch is not None and ending.kind in ("return", "continue"):
+                self.cancellation_watch.proceed(returns=True)
 
     def call(self, branch: Branch, call: Call) -> Promise:
         """Makes a call, or finds its record. The promise of an instant call has already ended."""
@@ -330,12 +338,14 @@ class Machine:
                 raise self.observe(self._deferred_cancellation)
             call.shielded, call.handles_error, call.clock = branch.shields > 0, error is not None, self.clock
             call.interrupted = branch.cancellations_seen < self.cancellations and not call.shielded
+            if self.cancellation_watch is not None and not (call.shielded or call.interrupted):
+                self.cancellation_watch.proceed(returns=False)
         branch.locate(call)
         try:
             is_work = call.kind in KEYED or call.kind in CHILDREN
             promise = self._bind_work(call) if is_work else self._bind(call, branch.last_effect)
         except Stall as stall:
-            self.abort(branch, str(stall), mismatch=True)
+            self.abort(branch, stall.explain(self.forward_only), mismatch=True)
         if self.stopping:
             branch.quit()
         self._adopt(branch, promise)
@@ -368,9 +378,14 @@ class Machine:
         """Binds a step, a task or a child, and relates it to the earlier calls of this run."""
         if call.strict is None:
             call.strict = self.strict
-        if keyed := call.key and call.kind in KEYED:
-            self._repeats.link_key(call)
+        keyed = call.key and call.kind in KEYED
+        conflict = self._repeats.link_key(call) if keyed else None
+        if conflict is not None and not (self.forward_only and conflict.key and self.matcher.past()):
+            raise changed_repeat(call, conflict)
         promise = self._bind(call)
+        # A recording lacks the operator's verdict. If both calls have records, the server has accepted the change.
+        if conflict is not None and (promise.record is None or promise.record.key != call.key):
+            raise changed_repeat(call, conflict)
         if keyed and promise.record is not None:
             self._repeats.add_key(call, promise.record)
         if self.strict and call.scope is not None:
@@ -387,6 +402,11 @@ class Machine:
         promise = Promise(call, self.matcher.match(call))
         if (record := promise.record) is None:
             self._make_new(promise, call, last_effect)
+            return promise
+        if call.replaces and call.kind in KEYED:  # The code never receives the outcome of the corrected call.
+            record.future = promise
+            self.journal.open.pop(record.ref, None)
+            self._make_new(promise, call)
             return promise
         if (revoked := record.future) is not None and revoked.call is not None:
             self.orphans = [orphan for orphan in self.orphans if orphan is not revoked]
@@ -407,13 +427,16 @@ class Machine:
             self.stall(call.refusal)
             return
         if call.strict and (refused := self.matcher.refusal_of(call)):
-            self.refuse_to_guess(refused_join(refused))
+            self.refuse_to_guess(refused_join(refused, self.forward_only))
             return
         read_only = call.read_only and self.forward_only
         if self.strict and call.strict and not read_only and (earlier := self._repeats.unknown_equal(call)):
             self.refuse_to_guess(ambiguous_repeat(call, earlier, self.forward_only))
             return
-        self.matcher.name_new_call(call)
+        if call.replaces and call.kind in KEYED:
+            self.matcher.name_correction(call)
+        else:
+            self.matcher.name_new_call(call)
         if call.kind == COMPENSATION:
             relate(call, self._delivered or last_effect, self.input)
         elif call.kind == VALUE and self.value_seed:
@@ -684,7 +707,7 @@ class Machine:
                     continue
                 if self.journal.open or self.journal.results:
                     return None
-            if self.matcher.added and (reason := self.matcher.renamed()):
+            if self.matcher.added and (reason := self.matcher.renamed(self.forward_only)):
                 self.stall(reason, mismatch=True)
             elif self.stop_at is not None and self.stop_at.future is not None:
                 if self._verify():
@@ -726,7 +749,7 @@ class Machine:
                 if not record.changed_arguments:
                     self.outbox.append(CallNote(ref=record.ref, kind=CallNote.CHANGED_ARGUMENTS))
         except Stall as stall:
-            self.stall(f"{stall}{self.classic_advice(stall.classic_advice)}", mismatch=True)
+            self.stall(stall.explain(self.forward_only), mismatch=True)
             return False
         return True
 
@@ -758,7 +781,7 @@ class Machine:
             if record.entry > self.horizon and not record.dropped:
                 break
             if record.refused:
-                self.refuse_to_guess(refused_join(record))
+                self.refuse_to_guess(refused_join(record, self.forward_only))
                 return True
             if record.unvalidated and not record.dropped:
                 assert record.future and record.future.call and record.future.call.decoder
@@ -807,7 +830,7 @@ class Machine:
             try:
                 self._bind(undo)
             except Stall as stall:
-                self.stall(str(stall), mismatch=True)
+                self.stall(stall.explain(self.forward_only), mismatch=True)
 
     def _deliver_cancellation(self, record: Record) -> None:
         self.cancellations += 1

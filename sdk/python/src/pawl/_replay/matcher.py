@@ -3,11 +3,12 @@
 import re
 import sys
 from collections import deque
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Sequence
 
 from pawl._context import inside_function_tool
 from pawl._payload import MASKED_VALUE
 from pawl._replay.arguments import changed_field, match_by_defaults
+from pawl._replay.corrections import apply_corrections, correction_advice, may_correct, oldest_without_key
 from pawl._replay.exact import ExactIndex
 from pawl._replay.journal import Journal
 from pawl._replay.order import Order
@@ -42,7 +43,7 @@ from pawl._replay.records import (
     is_ordered,
     older,
 )
-from pawl._replay.repeats import changed_retry
+from pawl._replay.repeats import changed_retry, guard_advice
 from pawl._replay.replies import Replies
 from pawl._replay.skipped import SkippedRecords
 from pawl.api.v1.function_pb2 import RecordedCall
@@ -129,6 +130,7 @@ class Matcher:
         self.replies = Replies(dropped)
         self._reach = Reach()
         self._repaired = False  # A loaded record has followed a retried failure.
+        self._correctable = False  # A loaded record has not_happened.
         self.exact = ExactIndex(self.loaded, dropped, self._reach)
         self.possible_repeats = PossibleRepeats(dropped)
         self._callback_ids: set[str] = set()  # of this run's handles
@@ -146,7 +148,10 @@ class Matcher:
         self._new_effects: list[Call] = []
         self._additions: dict[tuple[str, int, int], Call] = {}  # new effects and registrations, with their places
 
-    def load(self, calls: Iterable[RecordedCall], journal: Journal) -> None:
+    def load(self, calls: Sequence[RecordedCall], journal: Journal) -> None:
+        calls, replaced = apply_corrections(calls)
+        for call in replaced:  # A correction may have the new name of a renamed step.
+            self._counts[call.name] = max(self._counts.get(call.name, 0), _number_of(call.ref, call.name))
         dropped: dict[str, Record] = {}
         for call in calls:
             ref = call.ref
@@ -187,6 +192,8 @@ class Matcher:
             self.loaded.append(record)
             if record.kind in EFFECTS and record.kind not in DETACHED:
                 self._uncalled.append(record)
+            if record.not_happened:
+                self._correctable = True
             if record.retried and record.address:
                 self.possible_repeats.retried_in_branch = True
             if record.after_failure:
@@ -255,6 +262,7 @@ class Matcher:
         """Returns the record of a call, or None if the call is new.
 
         If the record already has a future, an earlier call took it by its place. That call is new instead.
+        If the call corrects the arguments of the record, the method sets its field replaces.
         """
         if not self.loaded:
             return None
@@ -281,6 +289,8 @@ class Matcher:
             same, oldest = self.exact.with_key(call), None
         else:
             same = self.exact.prefer_after_failure(call, self.exact.in_same_item(call) or same)
+            if self._correctable and same is None and taken is None:
+                same = self._corrected_by(call)
         if self._repaired and same is not None:
             self._reach.use(same, has_key=bool(call.key) and call.key == same.key)
             self.possible_repeats.use(same, call)
@@ -303,6 +313,17 @@ class Matcher:
         self._order.use(record, by_place=same is None)
         self.skipped.use(record, call)
         return record
+
+    def _corrected_by(self, call: Call) -> Record | None:
+        """Returns the record that a call without a step key replaces."""
+        oldest = None
+        for name in (call.name, *call.was) if call.kind in KEYED else ():
+            if (group := self._groups.get((name, call.kind, False))) is not None:
+                oldest = older(oldest, oldest_without_key(group.records))
+        if oldest is None or not may_correct(call, oldest, self._dropped):
+            return None
+        call.replaces = oldest.ref
+        return oldest
 
     def _equal_by_defaults(self, call: Call) -> Record | None:
         """Returns the oldest record that equals the call, if it has another digest because it lacks optional fields."""
@@ -370,8 +391,10 @@ class Matcher:
                 f'the execution has passed pawl.since("{guard.name.removeprefix("since.")}"), which this code does not '
                 f'reach; it needs the newer code, or dropped=["{guard.name}"] if you have removed the guard'
             )
-        if reason := self.replies.problem(last_id) or self._order.problem():
+        if reason := self.replies.problem(last_id):
             raise Stall(reason)
+        if stall := self._order.problem():
+            raise stall
         for record, call in guesses:
             self._verify_guess(record, call)
         proceeds = returns or any(call.kind in EFFECTS for call in additions.values())
@@ -420,13 +443,14 @@ class Matcher:
             noun = "child" if _class_of(call.kind) == CHILD else "step"
             raise Stall(
                 f"the function passes other arguments to the strict {noun} {call.name} than the recorded call "
-                f"{record.ref} has; restore them, or guard the change with pawl.since{changed_field(call, record)}"
+                f"{record.ref} has; restore them, or guard the change with pawl.since{changed_field(call, record)}",
+                forward_advice=correction_advice(record),
             )
         group = self._group_of(record)
         if (unused := first_unused(group.records)) is not None:
             record.misplaced = record.misplaced or f"the recorded call {unused.ref} is unused"
-        if reason := self._order.misplacement(record):
-            raise Stall(reason)
+        if stall := self._order.misplacement(record):
+            raise stall
         if record.kind in (COMPENSATION, SLEEP):  # A later call with the recorded arguments is a separate call.
             group.taken.pop(record.digest, None)
         if record.kind == COMPENSATION:
@@ -462,8 +486,10 @@ class Matcher:
                 rename = f'add was="{name}" to the new step, ' if kind == COMPENSATION and name != call.name else ""
                 raise Stall(
                     f"the function makes the new call {call.ref}, but has not used the recorded call {record.ref}, "
-                    f"which may be the same work; {rename}guard the change with pawl.since, or add "
-                    f'dropped=["{name}"] to the function if both should take effect'
+                    f"which may be the same work; {rename}",
+                    f'guard the change with pawl.since, or add dropped=["{name}"] to the function if both should take '
+                    "effect",
+                    ("or " if rename else "") + guard_advice(record, self.skipped.false_guard),
                 )
 
     def name_new_call(self, call: Call) -> None:
@@ -485,19 +511,28 @@ class Matcher:
         ):
             next(reversed(group.taken.values())).misplaced = f"the function also makes the new call {call.ref}"
         if call.kind in EFFECTS or call.kind == COMPENSATION:
-            self._additions.setdefault((call.name, call.kind, self._order.next_place), call)
+            self._track_addition(call)
+        elif call.kind == VALUE and call.name.startswith("since.") and "false" in call.input:
+            self.skipped.false_guard = call.name.removeprefix("since.")
+        if not self.finding and call.kind not in INSTANT and self.past():
+            expected = (r for r in self.loaded if r.future is None and not r.after_failure)
+            unused = next(r for r in expected if not self._group_of(r).ignored)
+            self.finding = f"the function makes the new call {call.ref} before the recorded call {unused.ref}"
+
+    def name_correction(self, call: Call) -> None:
+        """Names a call that takes the place of a record. It is verified like any other new effect."""
+        call.ref = call.replaces + AGAIN
+        self._track_addition(call)
+
+    def _track_addition(self, call: Call) -> None:
+        self._additions.setdefault((call.name, call.kind, self._order.next_place), call)
         if call.kind in EFFECTS:
             call.position = self.position
             self._new_effects.append(call)
             self._first_effects.setdefault(CALLBACK, call.ref)
             if inside_function_tool.get():
                 self._first_effects.setdefault(SIGNAL, call.ref)
-        if not self.added and call.kind in EFFECTS:
-            self.added = call.ref
-        if not self.finding and call.kind not in INSTANT and self.past():
-            expected = (r for r in self.loaded if r.future is None and not r.after_failure)
-            unused = next(r for r in expected if not self._group_of(r).ignored)
-            self.finding = f"the function makes the new call {call.ref} before the recorded call {unused.ref}"
+            self.added = self.added or call.ref
 
     def past(self) -> bool:
         """Reports whether the execution has recorded calls that this run has not reached yet."""
@@ -508,14 +543,17 @@ class Matcher:
             self._strays.pop()
         return bool(self._strays) and _rank(self._strays[-1]) > self.position
 
-    def renamed(self) -> str:
+    def renamed(self, forward_only: bool) -> str:
         """Returns the reason for a stall if a new call may be a recorded step under another name."""
         added, self.added = self.added, ""
         if not added or not self._stray_is_ahead():
             return ""
         stray = next(r for r in self._strays if _rank(r) > self.position and self._group_of(r).stray)
+        advice = f'add was="{stray.name}" to the renamed step, or dropped=["{stray.name}"] to the function'
+        if forward_only:
+            guard = guard_advice(stray, self.skipped.false_guard)
+            advice = f'if you have renamed the step, add was="{stray.name}" to it; otherwise {guard}'
         return (
             f"the function makes the new call {added}, but has not used the recorded call {stray.ref}, whose step this "
-            f'worker does not declare; add was="{stray.name}" to the renamed step, or dropped=["{stray.name}"] to the '
-            "function"
+            f"worker does not declare; {advice}"
         )

@@ -6,7 +6,7 @@ only if the calls around it are unchanged.
 
 from collections.abc import Collection
 
-from pawl._replay.records import COMPENSATION, VALUE, Call, Record, is_ordered
+from pawl._replay.records import COMPENSATION, VALUE, Call, Record, Stall, is_ordered
 
 
 class Order:
@@ -23,7 +23,7 @@ class Order:
         self._value: Record | None = None  # the previous call, if it was a recorded value
         self._doubtful: dict[str, Record] = {}  # values whose next call has changed, by name
         self._guesses: list[Record] = []  # the records that were matched by place, in ascending order
-        self._problem = ""
+        self._problem: Stall | None = None
 
     def load(self, record: Record) -> None:
         """Gives a record its place. One that is not ordered shares the place of the next ordered record."""
@@ -71,13 +71,13 @@ class Order:
         if self._first_added is None and call.kind != VALUE:
             self._first_added = call
         if call.kind == VALUE and self._unused and (value := self._doubtful.get(call.name)):
-            self._problem = self._problem or (
+            self._problem = self._problem or Stall(
                 f"the function has an added call of pawl.{call.name}, so the recorded value {value.ref} may have gone "
                 "to the wrong call; guard the added call with pawl.since"
             )
 
-    def problem(self) -> str:
-        """Returns the reason for a stall, once the run has nothing left to deliver."""
+    def problem(self) -> Stall | None:
+        """Returns a stall, once the run has nothing left to deliver."""
         self._follow_value(None)
         if self._passed_by_guess:
             highest = max((record.place for record in self._guesses if record.guess is not None), default=-1)
@@ -87,17 +87,17 @@ class Order:
             self._passed_by_guess.clear()
         return self._problem
 
-    def misplacement(self, record: Record) -> str:
-        """Returns the reason for a stall if the calls around a record that was matched by place have changed."""
+    def misplacement(self, record: Record) -> Stall | None:
+        """Returns a stall if the calls around a record that was matched by place have changed."""
         if record.kind != COMPENSATION:
             for neighbour in self._records[max(record.place - 1, 0) : record.place + 2]:
                 if neighbour.future is None and neighbour.name not in self._dropped:
                     record.misplaced = record.misplaced or f"the recorded call {neighbour.ref} is unused"
-        return record.misplaced and _changed_twice(record)
+        return _changed_twice(record) if record.misplaced else None
 
-    def _late_problem(self, record: Record) -> str:
+    def _late_problem(self, record: Record) -> Stall | None:
         """Returns a problem only if the code has the result, because the match can be revoked until then."""
-        return _changed_twice(record) if record.delivered else ""
+        return _changed_twice(record) if record.delivered else None
 
     def _skips(self, value: Record) -> bool:
         return value.place + 1 < len(self._records) and self._records[value.place + 1].future is None
@@ -120,16 +120,16 @@ class Order:
             self._passed_by_guess.append(value)
 
 
-def _moved(value: Record) -> str:
-    return (
+def _moved(value: Record) -> Stall:
+    return Stall(
         f"the function calls pawl.{value.name} at another place than the recorded value {value.ref}; "
         f'restore the order, or add dropped=["{value.name}"] to the function if you have removed that call'
     )
 
 
-def _changed_twice(record: Record) -> str:
-    return (
+def _changed_twice(record: Record) -> Stall:
+    return Stall(
         f"the function calls {record.name} with other arguments than the recorded call {record.ref}, and "
-        f'{record.misplaced}; guard the change with pawl.since, or add dropped=["{record.name}"] to the function if '
-        "you have removed the recorded call"
+        f"{record.misplaced}; guard the change with pawl.since",
+        classic_advice=f', or add dropped=["{record.name}"] to the function if you have removed the recorded call',
     )

@@ -42,16 +42,19 @@ MESSAGE_ORDERS = {"arrival": "repairs", "code": "message_order"}
 OPEN, COMPLETED, DROPPED = pb.RecordedCall.OPEN, pb.RecordedCall.COMPLETED, pb.RecordedCall.DROPPED
 TIMED_OUT, CANCELED = pb.RecordedCall.TIMED_OUT, pb.RecordedCall.CANCELED
 
-# The suffix of a wait that replaces a dropped one.
+# The suffix of a wait that replaces a dropped one, and of a step with corrected arguments.
 AGAIN = "__again"
 
 
 class Stall(Exception):
-    """The code does not match its records. classic_advice ends the reason unless the execution is forward-only."""
+    """The code does not match its records. The advice for the execution's rules ends the reason."""
 
-    def __init__(self, reason: str, classic_advice: str = "") -> None:
+    def __init__(self, reason: str, classic_advice: str = "", forward_advice: str = "") -> None:
         super().__init__(reason)
-        self.classic_advice = classic_advice
+        self.classic_advice, self.forward_advice = classic_advice, forward_advice
+
+    def explain(self, forward_only: bool) -> str:
+        return f"{self}{self.forward_advice if forward_only else self.classic_advice}"
 
 
 class Observer(Protocol):
@@ -181,6 +184,8 @@ class Record:
     input: str = ""  # empty unless the read has asked for inputs
     parsed_input: Any = None
     child_key: str = ""
+    not_happened: bool = False  # An operator has recorded that the step had no effect.
+    earlier_error: str = ""
 
     @classmethod
     def load(cls, call: pb.RecordedCall) -> Record:
@@ -195,7 +200,7 @@ class Record:
         if call.after_failure:
             record.after_failure, record.handler = True, call.handler
         if record.outcome != COMPLETED:
-            record.held = call.held
+            record.held, record.not_happened = call.held, call.not_happened
             if call.undecided:  # It has never run, so the code may skip it.
                 record.undecided = record.after_failure = record.handler = True
         if levels := call.branch:
@@ -208,7 +213,7 @@ class Record:
         self.arrival, self.deliver_at = call.arrival, call.deliver_at
         if self.outcome != COMPLETED:
             self.unknown_outcome, self.refused = call.unknown_outcome, call.refused
-            self.keeps_signal = call.keeps_signal
+            self.keeps_signal, self.earlier_error = call.keeps_signal, call.earlier_error
         else:
             self.same_as, self.result_history = call.same_as, call.result_history
         if self.kind in MESSAGE_WAITS or self.kind == REPLY:

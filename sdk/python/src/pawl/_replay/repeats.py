@@ -1,28 +1,30 @@
 """Decides whether a call repeats an earlier call of the same run."""
 
+from pawl._replay.corrections import correction_advice
 from pawl._replay.records import CHILD, COMPLETED, KEYED, OPEN, Call, Promise, Record, Stall, work_of
 from pawl._replay.scope import Address, Fork, Scope, encloses, in_different_items
 
 
 class Repeats:
     def __init__(self) -> None:
-        self._keys: dict[tuple[str, str], tuple[str, int]] = {}  # the newest reference name and digest for each key
+        self._keys: dict[tuple[str, str], tuple[Record, int]] = {}  # the newest record and digest for each key
         # The calls whose outcome the code does not know. With a scope, that lasts only while the scope is lost.
         self._unknown: dict[tuple[str, int, int], list[tuple[Record, Address, Scope | None]]] = {}
         # The names and keys (or reference names) of the steps whose newest call has failed with an unknown outcome.
         self.unanswered: set[tuple[str, str]] = set()
 
-    def link_key(self, call: Call) -> None:
-        """Links a step to the previous call with its key. Raises Stall if their arguments differ."""
-        call.repeats, digest = self._keys.get((call.name, call.key), ("", call.digest))
-        if digest != call.digest:
-            raise Stall(
-                f"the function calls {call.name} with the key of {call.repeats}, but with other arguments; "
-                "pass the same arguments, or use another key for different work"
-            )
+    def link_key(self, call: Call) -> Record | None:
+        """Links a step to the previous call with its key. Returns that call if it forbids the step's arguments."""
+        if (previous := self._keys.get((call.name, call.key))) is None:
+            return None
+        record, digest = previous
+        if digest == call.digest:
+            call.repeats = record.ref
+            return None
+        return None if record.not_happened else record
 
     def add_key(self, call: Call, record: Record) -> None:
-        self._keys[call.name, call.key] = record.ref, call.digest
+        self._keys[call.name, call.key] = record, call.digest
         self.unanswered.discard((call.name, call.key))
 
     def add_unknown(self, promise: Promise, lost: Scope | None = None) -> None:
@@ -89,6 +91,29 @@ def ambiguous_repeat(call: Call, earlier: Record, forward_only: bool) -> str:
     return f"the strict function repeats {earlier.ref}, whose outcome is unknown; {remedy}"
 
 
+def changed_repeat(call: Call, earlier: Record) -> Stall:
+    """Returns the stall for a step that has the key of an earlier call, but other arguments."""
+    return Stall(
+        f"the function calls {call.name} with the key of {earlier.ref}, but with other arguments; "
+        "pass the same arguments, or use another key for different work",
+        forward_advice=correction_advice(earlier),
+    )
+
+
+def guard_advice(record: Record, false_guard: str) -> str:
+    """Returns the remedy for a new call that may replace an unused record of a forward-only execution.
+
+    It omits the option dropped, which would do the work again. false_guard is the tag of a new guard that is false.
+    """
+    advice = f"keep the call of {record.name} for open executions with a pawl.since guard"
+    if false_guard:
+        advice += (
+            f'; if this execution ran on a deployment that lacked the guard "{false_guard}", '
+            "let the older executions finish, and then remove that guard"
+        )
+    return advice
+
+
 def changed_retry(record: Record) -> str:
     """Returns the reason for a stall at a held call whose arguments have changed."""
     return (
@@ -98,11 +123,18 @@ def changed_retry(record: Record) -> str:
     )
 
 
-def refused_join(record: Record) -> str:
+def refused_join(record: Record, forward_only: bool) -> str:
     """Returns the reason for a stall after the server has refused to join an execution."""
+    remedy = (
+        'use another key for this call only, or set on_conflict="fail_if_running" to start a new execution, '
+        "or strict=False to join that one"
+    )
+    if forward_only:
+        remedy = (
+            "pass the same input, or set strict=False to accept that execution's outcome; another key for this call, "
+            'or on_conflict="fail_if_running", does the work again'
+        )
     return (
         f"the key of the strict call {record.ref} belongs to an execution with another input, "
-        "or to the caller itself; "
-        "use another key for this call only, or set "
-        f'on_conflict="fail_if_running" to start a new execution, or strict=False to join that one ({record.reason})'
+        f"or to the caller itself; {remedy} ({record.reason})"
     )

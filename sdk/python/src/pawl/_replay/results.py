@@ -27,6 +27,8 @@ def call_error(record: Record) -> CallError:
     call = record.future.call if record.future else None
     error._decided = record.outcome != TIMED_OUT and call is not None and not call.raise_errors
     error.remaining_effects = remaining_effects(record.output)
+    if record.earlier_error:
+        error.earlier_error = record.earlier_error
     return error
 
 

@@ -4,6 +4,7 @@ import sys
 from collections.abc import Collection, Sequence
 
 from pawl._replay.records import CHILD, CHILDREN, DROPPED, EFFECTS, INSTANT, OPEN, REPLY, STEP, Call, Record, Stall
+from pawl._replay.repeats import guard_advice
 from pawl._replay.scope import Address, Scope, encloses
 
 
@@ -14,6 +15,7 @@ class SkippedRecords:
         self.strict_function = False
         self.strict_steps: Collection[str] = ()
         self.failure = ""  # the reason with which the function is about to fail
+        self.false_guard = ""  # the tag of the latest new change guard that is false
         self.open_batches: set[Address] = set()  # those that may start more items
         self._unused: list[Record] = []  # may still contain used records
         if not has_records:  # The matcher then calls neither load, use nor verify.
@@ -78,8 +80,10 @@ class SkippedRecords:
                 subject = "the strict function" if self.strict_function else "the function"
                 raise Stall(
                     f"{subject} makes the new call {call.ref}, but has not used the recorded call {record.ref}, whose "
-                    f'effect it may repeat; guard the change with pawl.since, or add dropped=["{record.name}"] to the '
-                    "function if both should take effect"
+                    "effect it may repeat; ",
+                    f'guard the change with pawl.since, or add dropped=["{record.name}"] to the function if both '
+                    "should take effect",
+                    guard_advice(record, self.false_guard),
                 )
 
     def _verify_resumed(self, skipped: Record, resumed: Sequence[tuple[Record, Call]]) -> None:

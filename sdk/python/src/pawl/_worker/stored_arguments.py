@@ -11,7 +11,7 @@ from pawl.api.v1.function_pb2 import RecordedCall
 
 def stored_argument_problem(calls: Iterable[RecordedCall], steps: Mapping[str, StepCode]) -> str:
     """Explains why a step would refuse the arguments of an open call or a compensation, or returns the empty string."""
-    for call in (call for call in calls if call.argument_histories):
+    for call in (call for call in calls if call.argument_histories and not call.not_happened):
         for name, history in sorted(split_object(call.argument_histories).items()):
             if call.input and (step := steps.get(name)) is not None and not step.inline:
                 try:
