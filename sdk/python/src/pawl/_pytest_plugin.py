@@ -1,4 +1,4 @@
-"""Provides the fixture pawl_sandbox, and shows the warnings about the clock. pytest loads this module automatically."""
+"""Provides the fixture pawl_sandbox, and shows warnings about function code. pytest loads the module automatically."""
 
 from collections.abc import Generator, Iterator
 from typing import Any

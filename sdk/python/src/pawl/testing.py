@@ -190,7 +190,7 @@ class Sandbox:
         self._own: Service | None = None  # the current run of the sandbox's worker
         self._applications: list[Service] = []  # the runs of the application's workers
         self._set_order = SetOrder()
-        self._samplers = Samplers(TEST_EVENTS)
+        self._samplers = Samplers(TEST_EVENTS, watches_cancellations=True)
         self._injector: Injector | None = None  # set during a run of explore
         self._explored_keys: list[str] = []  # the ids of the keyed executions of the last such run
         self._closed = False

@@ -16,6 +16,7 @@ from typing import Any
 from pawl._payload import _LIBRARIES
 from pawl._replay.branches import current_branch
 from pawl._replay.guards import find_on_thread, guard_module
+from pawl._replay.hidden_clocks import check_validator
 from pawl._replay.invocation import Code
 from pawl._replay.nondeterminism import DATE_METHODS, TIME_CONVERSIONS, TIME_FUNCTIONS, Source, Use, source_of
 
@@ -49,7 +50,11 @@ class _GuardedClassMethod:
 
 
 def _guard(original: Callable[..., Any], caller: FrameType) -> Callable[..., Any]:
-    if type(original) is not BuiltinFunctionType or _forbidden_use(caller) is None:  # A mock is not a clock.
+    if type(original) is not BuiltinFunctionType:  # A mock is not a clock.
+        return original
+    if _forbidden_use(caller) is None:
+        if original.__name__ not in TIME_CONVERSIONS:  # Only the sampler sees whether a conversion reads the clock.
+            check_validator(caller)
         return original
     position = TIME_CONVERSIONS.get(original.__name__, sys.maxsize)  # of the optional time argument
 

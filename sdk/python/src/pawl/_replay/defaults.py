@@ -13,9 +13,11 @@ from pydantic import PydanticUserError, RootModel
 from pawl._errors import PayloadError
 from pawl._payload import Decoder, Signature, decoder_of, digest, to_json
 from pawl._replay.branches import Branch
+from pawl._replay.event_loop import calling_line
 from pawl._replay.records import MESSAGE_WAITS, RULES_0_3, VALUE, Call, Record
 from pawl._replay.validation import decode_message
 from pawl._trigger_metadata import select_input
+from pawl._values.clock_types import clock_type_warning, clock_types
 from pawl._values.defects import has_custom_code
 from pawl._values.shape import Field, Path, Shape, class_name, is_record
 from pawl._values.tags import TAGS_KEY, pointer
@@ -33,6 +35,9 @@ def decode_input(branch: Branch, signature: Signature, text: str) -> dict[str, A
 
 def decode_result(branch: Branch, record: Record, decoder: Decoder) -> Any:
     """Returns the result of a completed call."""
+    if (machine := branch.machine).sampler is not None and machine.forward_only and machine.warn is not None:
+        for name, declared in clock_types(decoder.shape):
+            machine.warn(location := declared or calling_line(), clock_type_warning(name, location))
     if record.kind in MESSAGE_WAITS:
         value, text = decode_message(record, decoder)
     else:

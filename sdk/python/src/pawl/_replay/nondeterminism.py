@@ -12,6 +12,7 @@ import socket
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass
+from itertools import takewhile
 from types import BuiltinFunctionType, FrameType
 
 from pawl._replay.event_loop import waiting_frames
@@ -27,6 +28,8 @@ _TELEMETRY = (
 )
 # The defaults that these modules generate are recorded.
 _DECODERS = ("pawl._payload", "pawl._values", "pawl._replay.defaults", "pawl._replay.entity_")
+# Pawl records the tool arguments that these frameworks validate.
+_AGENT_FRAMEWORKS = ("agents.", "langchain", "langgraph", "pydantic_ai")
 # These modules return a generated value to their caller. Other libraries use theirs internally, for example as ids.
 _GENERATORS = ("random", "secrets", "uuid", "pydantic.main", "pawl._replay.guards")
 
@@ -104,6 +107,37 @@ def find_use(source: Source, caller: FrameType) -> Use | None:
     return Use(source, f"{culprit.f_code.co_filename}:{culprit.f_lineno}", owner_of(culprit) is Owner.APPLICATION)
 
 
+def find_validator_read(caller: FrameType) -> str:
+    """Returns the line of a clock read that find_use ignores because a validation runs it, or the empty string.
+
+    It omits the default factories whose values Pawl records.
+    """
+    if (culprit := _responsible_frame(caller, Source.CLOCK)) is None:
+        return ""
+    frames = list(_stack(caller))
+    start = next((index for index, frame in enumerate(frames) if _validates(frame)), None)
+    if start is None or any(map(_is_unchecked, frames)):
+        return ""
+    modules = [module_of(frame) for frame in takewhile(lambda frame: not _is_application(frame), frames[start:])]
+    if any(module.startswith(_AGENT_FRAMEWORKS) for module in modules):
+        return ""
+    callback = next(filter(_is_application, reversed(frames[:start])), culprit)
+    if any(module.startswith(_DECODERS) for module in modules) and _is_factory(callback):
+        return ""
+    return f"{culprit.f_code.co_filename}:{culprit.f_lineno}"
+
+
+def _is_application(frame: FrameType) -> bool:
+    return not module_of(frame).startswith("pawl.") and owner_of(frame) is Owner.APPLICATION
+
+
+def _is_factory(frame: FrameType) -> bool:
+    """Reports whether the frame's function needs no argument, unlike a validator."""
+    code = frame.f_code
+    defaults = getattr(frame.f_globals.get(code.co_name), "__defaults__", None) or ()
+    return code.co_argcount <= len(defaults)
+
+
 def _responsible_frame(caller: FrameType, source: Source) -> FrameType | None:
     for frame in _stack(caller):
         module, code = module_of(frame), frame.f_code
@@ -128,18 +162,24 @@ def _waiting_application() -> FrameType | None:
     for frame in waiting_frames():
         if _is_exempt(frame, Source.NETWORK):
             break
-        if not module_of(frame).startswith("pawl.") and owner_of(frame) is Owner.APPLICATION:
+        if _is_application(frame):
             return frame
     return None
 
 
 def _is_exempt(frame: FrameType, source: Source) -> bool:
+    return (source is not Source.NETWORK and _validates(frame)) or _is_unchecked(frame)
+
+
+def _validates(frame: FrameType) -> bool:
     module, name = module_of(frame), frame.f_code.co_qualname
     # The OpenAI Agents SDK validates the arguments of a tool, which Pawl records, with a model's constructor.
     validates = "validate" in name or (module == "pydantic.main" and module_of(frame.f_back or frame) == "agents.tool")
-    decodes = module.startswith(_DECODERS) or (validates and owner_of(frame) is not Owner.APPLICATION)
-    if decodes and source is not Source.NETWORK:
-        return True
+    return module.startswith(_DECODERS) or (validates and owner_of(frame) is not Owner.APPLICATION)
+
+
+def _is_unchecked(frame: FrameType) -> bool:
+    module, name = module_of(frame), frame.f_code.co_qualname
     is_wrapper = "<locals>" in name or "wrap" in name  # A tracing decorator runs ordinary function code.
     modules = f"{'' if is_wrapper else _TELEMETRY} {os.environ.get(_UNCHECKED_VARIABLE, '')}".replace(",", " ")
     return any(f"{module}.".startswith(f"{prefix}.") for prefix in modules.split())

@@ -20,6 +20,7 @@ from typing import Any
 
 from pawl._replay.branches import current_branch
 from pawl._replay.clock import reaches_unguarded_clock
+from pawl._replay.hidden_clocks import CONSTRUCTORS, check_constructor, check_input_types, check_validator
 from pawl._replay.invocation import Code
 from pawl._replay.machine import Machine
 from pawl._replay.nondeterminism import (
@@ -55,29 +56,35 @@ recent_warnings: deque[str] = deque(maxlen=_MAX_LOCATIONS)
 
 
 class Samplers:
-    """The samplers of a worker, a sandbox or a check. They log one warning for each line that reads the clock."""
+    """The samplers of a worker, a sandbox or a check. They log one warning for each source line."""
 
-    def __init__(self, events: int, replays: bool = False) -> None:
-        self._events, self._replays = events, replays
+    def __init__(self, events: int, replays: bool = False, watches_cancellations: bool = False) -> None:
+        self._events, self._replays, self._watches_cancellations = events, replays, watches_cancellations
         self._samplers: dict[str, Sampler] = {}  # by queue
         self._lock = threading.Lock()
         self._locations: set[str] = set()
 
     def attach(self, functions: Mapping[str, Code]) -> dict[str, Code]:
         """Returns copies of the functions with their samplers."""
-        for queue, code in functions.items():
-            if queue not in self._samplers:
-                self._samplers[queue] = Sampler(self._events, self._replays, partial(self._warn, code.name))
-                if code.forward_only and reaches_unguarded_clock(code):
-                    self._samplers[queue].remove_limit()
-        return {queue: replace(code, sampler=self._samplers[queue]) for queue, code in functions.items()}
+        return {queue: self._attach(queue, code) for queue, code in functions.items()}
 
-    def _warn(self, function: str, use: Use) -> None:
+    def _attach(self, queue: str, code: Code) -> Code:
+        warn = partial(self._warn, code.name)
+        if queue not in self._samplers:
+            self._samplers[queue] = Sampler(self._events, self._replays, lambda use: warn(use.location, str(use)))
+            if code.forward_only and reaches_unguarded_clock(code):
+                self._samplers[queue].remove_limit()
+            if code.forward_only and code.warn is None:  # Otherwise the sandbox's worker has checked the input.
+                check_input_types(replace(code, warn=warn))
+        sampler = self._samplers[queue]
+        return replace(code, sampler=sampler, warn=warn, watches_cancellations=self._watches_cancellations)
+
+    def _warn(self, function: str, location: str, text: str) -> None:
         with self._lock:
-            if use.location in self._locations or len(self._locations) >= _MAX_LOCATIONS:
+            if location in self._locations or len(self._locations) >= _MAX_LOCATIONS:
                 return
-            self._locations.add(use.location)
-        recent_warnings.append(message := f"{function}: {use}")
+            self._locations.add(location)
+        recent_warnings.append(message := f"{function}: {text}")
         contextvars.Context().run(log.warning, "%s", message)  # The function's context would silence it in a replay.
 
 
@@ -123,11 +130,20 @@ class Sampler:
             module, source = _PYTHON_SOURCES[frame.f_code.co_name]
             if frame.f_globals.get("__name__") == module and frame.f_back is not None:
                 self._report(source, frame.f_back)
+        elif event == "return" and frame.f_code.co_name in CONSTRUCTORS:
+            try:  # noqa: SIM105
+                check_constructor(frame, function)  # For this event, the third argument is the result.
+            except Exception:  # The function would receive the exception.
+                pass
 
     def _report(self, source: Source, caller: FrameType) -> None:
         self._remaining -= _EVENTS_PER_STACK_WALK
         try:
-            if (branch := current_branch.get()) is None or (use := find_use(source, caller)) is None:
+            if (branch := current_branch.get()) is None:
+                return
+            if (use := find_use(source, caller)) is None:
+                if source is Source.CLOCK:
+                    check_validator(caller)
                 return
             if source is not Source.CLOCK:
                 branch.machine.warnings.add(str(use))
