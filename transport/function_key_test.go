@@ -55,7 +55,7 @@ func TestStrictJoinAcceptsAnEqualInputWithASecret(t *testing.T) {
 }
 
 func TestRecordingHasEveryFieldOfARecordedCall(t *testing.T) {
-	members := map[string]bool{}
+	members := map[string]bool{"childKey": true, "argumentHistories": true} // The former is the member key, and a playback runs no step.
 	for _, field := range reflect.VisibleFields(reflect.TypeFor[recording.Call]()) {
 		members[strings.TrimSuffix(field.Tag.Get("json"), ",omitempty")] = true
 	}

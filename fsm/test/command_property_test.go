@@ -24,18 +24,17 @@ const (
 
 // unmaskedFields gives the reason for each text or payload of a report that is not masked.
 var unmaskedFields = map[string]string{
-	"AdvanceFunction.Calls.Expected": "it has only the names and types of fields",
-	"CompleteTask.Worker":            workerIdentity,
-	"FailTask.Worker":                workerIdentity,
-	"ProgressTask.Worker":            workerIdentity,
-	"UpdateTask.Worker":              workerIdentity,
-	"UpdateTask.Ref":                 callName,
-	"AdvanceFunction.Calls.Ref":      callName,
-	"AdvanceFunction.Calls.Name":     callName,
-	"AdvanceFunction.Drops":          callName,
-	"AdvanceFunction.Cause":          callName,
-	"FinishJob.Result":               scriptData,
-	"FinishJob.Message":              scriptData,
+	"CompleteTask.Worker":        workerIdentity,
+	"FailTask.Worker":            workerIdentity,
+	"ProgressTask.Worker":        workerIdentity,
+	"UpdateTask.Worker":          workerIdentity,
+	"UpdateTask.Ref":             callName,
+	"AdvanceFunction.Calls.Ref":  callName,
+	"AdvanceFunction.Calls.Name": callName,
+	"AdvanceFunction.Drops":      callName,
+	"AdvanceFunction.Cause":      callName,
+	"FinishJob.Result":           scriptData,
+	"FinishJob.Message":          scriptData,
 
 	"AdvanceFunction.Calls.CompensatedBy": callName,
 	"AdvanceFunction.Calls.Replaces":      callName,
@@ -212,7 +211,7 @@ func TestEveryTextOfAReportIsMaskedOrExempt(t *testing.T) {
 	isMasked := func(b command.Body, field any) bool {
 		m, ok := command.FieldsToMask(b)
 		return ok && (field == m.Output || field == m.Reason || len(m.Chunks) > 0 && field == &m.Chunks[0] || len(m.Lines) > 0 && field == &m.Lines[0].Text ||
-			len(m.Notes) > 0 && field == &m.Notes[0].Reason || len(m.Calls) > 0 && field == &m.Calls[0].Location)
+			len(m.Notes) > 0 && field == &m.Notes[0].Reason || len(m.Calls) > 0 && (field == &m.Calls[0].Location || field == &m.Calls[0].Expected))
 	}
 	checkFields(t, unmaskedFields, func(b command.Body, field any) bool {
 		_, hasLease := reflect.TypeOf(b).Elem().FieldByName("Lease")

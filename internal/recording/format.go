@@ -100,6 +100,10 @@ type Call struct {
 	Overtaken        bool            `json:"overtaken,omitempty"`
 	EndedMillis      int64           `json:"endedMillis,omitempty"`
 	ClockMillis      int64           `json:"clockMillis,omitempty"`
+	ResultHistory    string          `json:"resultHistory,omitempty"`
+	KeepsSignal      bool            `json:"keepsSignal,omitempty"`
+	NotHappened      bool            `json:"notHappened,omitempty"`
+	EarlierError     string          `json:"earlierError,omitempty"`
 	Request          string          `json:"request,omitempty"`
 	Input            json.RawMessage `json:"input,omitempty"`
 	Output           json.RawMessage `json:"output,omitempty"`

@@ -58,6 +58,7 @@ var floors = withMachineLayers(map[string][]string{
 	"transport":        {"fsm/advice", "internal/adviceproto", "transport/internal/wire", "transport/internal/gate", "transport/internal/node", "transport/internal/worker", "transport/internal/service", "fsm", "fsm/access", "fsm/def", "internal/connlimit", "internal/keyring", "internal/pipeline", "internal/recording", "meter", "proto/gen", "transport/conductor", "transport/document", "transport/mcpserver", "transport/oidc", "transport/rawjson"},
 
 	"fsm/internal/effects": {"fsm/def", "fsm/types"},
+	"fsm/internal/fields":  {"fsm/expr", "fsm/query"},
 
 	"internal/adviceproto": {"fsm/advice", "proto/gen"},
 	"internal/apistub":     {"proto/gen"},
@@ -75,7 +76,7 @@ var floors = withMachineLayers(map[string][]string{
 	"transport/trial":     {"fsm", "fsm/def"},
 	"transport/oidc":      {"internal/keyring", "fsm/access"},
 
-	"transport/internal/wire":    {"fsm/advice", "internal/adviceproto", "fsm", "fsm/access", "fsm/def", "internal/charset", "internal/connlimit", "internal/keyring", "proto/gen", "transport/document"},
+	"transport/internal/wire":    {"fsm/advice", "internal/adviceproto", "fsm", "fsm/access", "fsm/def", "fsm/expr", "internal/charset", "internal/connlimit", "internal/keyring", "proto/gen", "transport/document"},
 	"transport/internal/gate":    {"fsm/advice", "internal/adviceproto", "transport/internal/wire", "fsm", "fsm/access", "fsm/def", "internal/keyring", "internal/pipeline", "meter", "proto/gen", "transport/conductor", "transport/mcpserver"},
 	"transport/internal/node":    {"transport/internal/wire", "transport/internal/gate", "fsm", "fsm/access", "fsm/def", "fsm/expr", "internal/redact", "meter", "proto/gen", "transport/conductor", "transport/mcpserver", "transport/oidc", "transport/trial"},
 	"transport/internal/worker":  {"transport/internal/wire", "transport/internal/gate", "transport/internal/node", "fsm", "fsm/def", "fsm/expr", "proto/gen"},

@@ -31,6 +31,7 @@ var unmaskedResults = map[string]string{
 
 	"HandledInfo.Output":  "it describes a published message, which has no masked fields",
 	"Notice.Payload":      "the definition's onStateChange sends these values explicitly",
+	"RecordedCall.Input":  "a replay needs the real value, and other readers set CallQuery.Masked",
 	"RecordedCall.Output": "a replay needs the real value, and other readers set CallQuery.Masked",
 	"StepInfo.Source":     "it is a definition, and View.Step masks the part that comes from a payload",
 	"View.CallbackToken":  "it is not a payload, and only the worker that holds a lease receives it",

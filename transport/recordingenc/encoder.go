@@ -137,6 +137,7 @@ func (e *encoder) call(x fsm.RecordingCall) bool {
 		Strict: c.Strict, UnknownOutcome: c.UnknownOutcome, Refused: c.Refused, Retried: c.Retried, AfterFailure: c.AfterFailure, Handler: c.Handler,
 		Held: c.Held, Undecided: c.Undecided, SameAs: c.SameAs, Arrival: c.Arrival, DeliverAt: c.DeliverAt, Overtaken: c.Overtaken,
 		EndedMillis: int64(c.Ended), ClockMillis: int64(c.Clock),
+		ResultHistory: c.ResultHistory, KeepsSignal: c.KeepsSignal, NotHappened: c.NotHappened, EarlierError: c.EarlierError,
 		Input: e.payload(x.Input), Output: e.payload(x.Output),
 	}
 	for _, level := range c.Branch {

@@ -1,6 +1,7 @@
 package build
 
 import (
+	"iter"
 	"slices"
 
 	"github.com/pawlhq/pawl/fsm/command"
@@ -29,15 +30,37 @@ type Declarer struct {
 }
 
 // RecordPayloadFields adds the declarations of deployed code to their histories, and reports whether one has changed.
-// With dryRun, it changes nothing.
-func RecordPayloadFields(s *state.State, p *command.PayloadFields, by Declarer, dryRun bool) (changed bool) {
-	input, result := sitesOf(p)
-	var earlier []string // SDKs up to 0.6.0 declare only the input of a function.
-	if d, ok := s.Definitions.Get(state.DefinitionKey{Name: p.Name, Version: p.Version}); ok && p.Request == "" {
-		earlier = d.InputFields
+func RecordPayloadFields(s *state.State, p *command.PayloadFields, by Declarer) (changed bool) {
+	for site, h := range changedHistories(s, p, by) {
+		s.FieldHistories.Put(site, h)
+		changed = true
 	}
-	changed = recordDeclaration(s, input, p.Input, earlier, by, dryRun)
-	return recordDeclaration(s, result, p.Result, nil, by, dryRun) || changed
+	return changed
+}
+
+// ChangesHistory reports whether RecordPayloadFields would change State.
+func ChangesHistory(s *state.State, p *command.PayloadFields, by Declarer) bool {
+	for range changedHistories(s, p, by) {
+		return true
+	}
+	return false
+}
+
+// changedHistories yields the new histories of a declared input and result, unless they equal the stored ones.
+func changedHistories(s *state.State, p *command.PayloadFields, by Declarer) iter.Seq2[state.PayloadSite, state.FieldHistory] {
+	return func(yield func(state.PayloadSite, state.FieldHistory) bool) {
+		input, result := sitesOf(p)
+		var earlier []string // SDKs up to 0.6.0 declare only the input of a function.
+		if d, ok := s.Definitions.Get(state.DefinitionKey{Name: p.Name, Version: p.Version}); ok && p.Request == "" {
+			earlier = d.InputFields
+		}
+		if h, changed := historyWith(s, input, p.Input, earlier, by); changed && !yield(input, h) {
+			return
+		}
+		if h, changed := historyWith(s, result, p.Result, nil, by); changed {
+			yield(result, h)
+		}
+	}
 }
 
 // RecordSignalFields adds the declaration of a function's wait to the history of its signal.
@@ -45,7 +68,9 @@ func RecordSignalFields(s *state.State, function, signal, declaration string) {
 	site := state.PayloadSite{Role: state.SignalPayload, Name: function, Signal: signal}
 	first, end := state.PayloadSite{Role: site.Role, Name: function}, state.PayloadSite{Role: site.Role + 1, Name: function}
 	if s.FieldHistories.Has(site) || s.FieldHistories.Rank(end)-s.FieldHistories.Rank(first) < maxSignalHistories {
-		recordDeclaration(s, site, declaration, nil, Declarer{}, false)
+		if h, changed := historyWith(s, site, declaration, nil, Declarer{}); changed {
+			s.FieldHistories.Put(site, h)
+		}
 	}
 }
 
@@ -60,16 +85,16 @@ func sitesOf(p *command.PayloadFields) (input, result state.PayloadSite) {
 	return state.PayloadSite{Role: state.FunctionInput, Name: p.Name, Version: p.Version}, state.PayloadSite{Role: state.FunctionResult, Name: p.Name}
 }
 
-// recordDeclaration is RecordPayloadFields for one site. earlier has declarations that the history may lack, newest first.
-func recordDeclaration(s *state.State, site state.PayloadSite, declaration string, earlier []string, by Declarer, dryRun bool) (changed bool) {
+// historyWith returns the history of a site after a declaration. earlier has declarations that it may lack, newest first.
+func historyWith(s *state.State, site state.PayloadSite, declaration string, earlier []string, by Declarer) (_ state.FieldHistory, changed bool) {
 	old, known := s.FieldHistories.Get(site)
 	if !known && (declaration == "" || s.FieldHistories.Len() >= maxHistories) {
-		return false
+		return old, false
 	}
 	current := withCurrent(old.Current, state.ProgramFields{Program: by.Program, Declaration: declaration}, by.Secondary)
 	isListed := slices.Contains(current, state.ProgramFields{Program: by.Program, Declaration: declaration})
 	if isListed && slices.Equal(current, old.Current) {
-		return false
+		return old, false
 	}
 	h := old
 	paths, _ := fields.Flatten(declaration)
@@ -83,10 +108,7 @@ func recordDeclaration(s *state.State, site state.PayloadSite, declaration strin
 	}
 	h.Current, h.Defaults = current, withDefaults(h.Defaults, declaration, site.Role)
 	changed = !slices.Equal(h.Current, old.Current) || len(h.Changes) != len(old.Changes) || len(h.Defaults) != len(old.Defaults)
-	if changed && !dryRun {
-		s.FieldHistories.Put(site, shortened(h))
-	}
-	return changed
+	return shortened(h), changed
 }
 
 func withCurrent(list []state.ProgramFields, x state.ProgramFields, secondary bool) []state.ProgramFields {

@@ -15,7 +15,11 @@ func DeclareFields(s *state.State, c *command.DeclareFields) (command.Result, *c
 	}
 	s.Spend(len(c.Payloads))
 	if c.Build == "" {
-		return command.Result{Repeated: !recordWorkerFields(s, c, false)}, nil
+		changed := false
+		for i := range c.Payloads {
+			changed = build.RecordPayloadFields(s, &c.Payloads[i], workerDeclarer(c)) || changed
+		}
+		return command.Result{Repeated: !changed}, nil
 	}
 	b, known := s.Builds.Get(c.Build)
 	if !known {
@@ -37,21 +41,18 @@ func DeclareFields(s *state.State, c *command.DeclareFields) (command.Result, *c
 // ChangesFields reports whether DeclareFields would change State.
 func ChangesFields(s *state.State, c *command.DeclareFields) bool {
 	if c.Build == "" {
-		return recordWorkerFields(s, c, true)
+		return slices.ContainsFunc(c.Payloads, func(p command.PayloadFields) bool { return build.ChangesHistory(s, &p, workerDeclarer(c)) })
 	}
 	_, added := withPayloadFields(build.CodeOf(s, c.Build), c)
 	return added
 }
 
-func recordWorkerFields(s *state.State, c *command.DeclareFields, dryRun bool) (changed bool) {
-	by := build.Declarer{Program: c.Program}
+// workerDeclarer identifies a worker without a build.
+func workerDeclarer(c *command.DeclareFields) build.Declarer {
 	if c.Domain != "" {
-		by = build.Declarer{Program: command.Join(c.Domain, ":", c.Program), Secondary: true}
+		return build.Declarer{Program: command.Join(c.Domain, ":", c.Program), Secondary: true}
 	}
-	for i := range c.Payloads {
-		changed = build.RecordPayloadFields(s, &c.Payloads[i], by, dryRun) || changed
-	}
-	return changed
+	return build.Declarer{Program: c.Program}
 }
 
 // withPayloadFields adds the declarations that a build lacks. The first one stays, because a default may depend on the worker's environment.
@@ -74,6 +75,6 @@ func recordBuildFields(s *state.State, name string, canary bool) {
 	payloads := build.CodeOf(s, name).Payloads
 	s.Spend(len(payloads))
 	for i := range payloads {
-		build.RecordPayloadFields(s, &payloads[i], by, false)
+		build.RecordPayloadFields(s, &payloads[i], by)
 	}
 }

@@ -2,9 +2,9 @@ package fields
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/pawlhq/pawl/fsm/expr"
+	"github.com/pawlhq/pawl/fsm/query"
 )
 
 // Fit is the result of comparing an operator's result with the declaration of its reader.
@@ -59,7 +59,7 @@ func check(value, node []byte, prefix string, depth int) (worst Fit) {
 	unknown, held := "", []string{}
 	for name, member := range expr.Members(value) {
 		if child := fieldOf(node, name); child != nil {
-			held = append(held, strings.ToLower(name))
+			held = append(held, query.Fold(name))
 			note(check(member, child, prefix+name+".", depth+1))
 		} else if name != "pawl.types" && unknown == "" {
 			unknown = name
@@ -67,7 +67,7 @@ func check(value, node []byte, prefix string, depth int) (worst Fit) {
 	}
 	for key := range expr.Members(node) {
 		switch {
-		case !isField(key) || slices.Contains(held, strings.ToLower(key[1:])):
+		case !isField(key) || slices.Contains(held, query.Fold(key[1:])):
 		case unknown != "":
 			note(Fit{"the code does not know the field " + prefix + unknown + ", and " + prefix + key[1:] + " is missing", key[0] == '!' || len(held) == 0})
 		case key[0] == '!':
@@ -86,7 +86,7 @@ func isOpen(node []byte) bool {
 // fieldOf returns the declaration of a field, or nil. It ignores case, as Go's decoder does.
 func fieldOf(node []byte, name string) []byte {
 	for key, child := range expr.Members(node) {
-		if isField(key) && strings.EqualFold(key[1:], name) {
+		if isField(key) && query.Fold(key[1:]) == query.Fold(name) {
 			return child
 		}
 	}
