@@ -10,7 +10,8 @@ import (
 
 // receive waits for a request or a callback that accepts every payload except "bad".
 func (e *execution) receive(kind apiv1.CallKind) *Future {
-	return e.Call(&apiv1.NewCall{Kind: kind, Name: "ask"}, &Options{Validate: func(output string) error {
+	renamed := func(*apiv1.RecordedCall) string { return "" }
+	return e.Call(&apiv1.NewCall{Kind: kind, Name: "ask"}, &Options{Renamed: renamed, Validate: func(output string) error {
 		if output == "bad" {
 			return errors.New("does not fit")
 		}
