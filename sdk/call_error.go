@@ -26,15 +26,32 @@ var (
 	ErrDropped = errors.New("the future was canceled")
 )
 
+// CallFailed reports whether err is the error of a call that has failed or timed out. It returns false if err is or contains a
+// cancellation, and for any error that does not come from a call. Use it to select a fallback, and return all other errors:
+//
+//	cents, err := liveRate.OnError(pawl.Raise).Call(c, address)
+//	if pawl.CallFailed(err) {
+//		return flatRate, nil
+//	}
+//	return cents, err
+func CallFailed(err error) bool {
+	return (errors.Is(err, ErrStepFailed) || errors.Is(err, ErrTimedOut)) && !errors.Is(err, ErrCanceled)
+}
+
 // CallError is the recorded failure of a call. It is the same in the first run and in every replay,
 // and does not wrap the step's original error. A function that returns it, wrapped or not, runs its
 // compensations and ends.
+//
+// A cancellation is also a *CallError, so a handler for all of them keeps a canceled function running. Test with CallFailed instead.
 type CallError struct {
 	// Ref is the reference name of the call, and Name is its step, task type, workflow or signal.
 	Ref, Name string
 	// Type, Message and Data describe the error; see Failure. Data is nil if the error has none.
 	Type, Message string
 	Data          json.RawMessage
+	// EarlierError is empty unless a keyed call has received the error of an earlier execution with its key. It then names
+	// that execution, and the calls that prevent a new attempt.
+	EarlierError string
 
 	kind    apiv1.CallKind
 	outcome apiv1.RecordedCall_Outcome
@@ -46,12 +63,14 @@ type CallError struct {
 	unhandled []*CallError
 	// keepingWait is the wait that has timed out, if it keeps a signal that the code could not read.
 	keepingWait *replay.Future
+	// cancelNotice is nil unless the error is a cancellation, and the function runs in the test kit.
+	cancelNotice *replay.CancelNotice
 }
 
 func newCallError(f *replay.Future) *CallError {
 	r := f.Result()
 	e := &CallError{Ref: r.Ref, Name: r.Name, Message: r.Reason, kind: r.Kind, outcome: r.Outcome, entry: r.Entry, seenFailure: f.SeenFailure()}
-	e.effects = effectsIn(r.Output)
+	e.effects, e.EarlierError = effectsIn(r.Output), r.EarlierError
 	switch r.Outcome {
 	case apiv1.RecordedCall_TIMED_OUT:
 		if e.Type = "TimedOut"; r.KeepsSignal {
@@ -90,6 +109,7 @@ func (e *CallError) Is(target error) bool {
 	case ErrTimedOut:
 		return e.outcome == apiv1.RecordedCall_TIMED_OUT
 	case ErrCanceled:
+		e.cancelNotice.NoteComparison()
 		return e.outcome == apiv1.RecordedCall_CANCELED
 	}
 	return false
@@ -100,6 +120,18 @@ func (e *CallError) ErrorType() string { return e.Type }
 
 // ErrorData returns e.Data.
 func (e *CallError) ErrorData() any { return e.Data }
+
+// logEarlierError logs one warning for a call whose error comes from an earlier execution.
+func (c *Context) logEarlierError(e *CallError) {
+	if e.EarlierError == "" || c.loggedErrors[e.Ref] {
+		return
+	}
+	if c.loggedErrors == nil {
+		c.loggedErrors = make(map[string]bool)
+	}
+	c.loggedErrors[e.Ref] = true
+	c.Logger().Warn("call has received the error of an earlier execution", "call", e.Ref, "reason", e.EarlierError)
+}
 
 // maxUnhandled is the cluster's limit for FailFunction.unhandled.
 const maxUnhandled = 1000

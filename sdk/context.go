@@ -39,6 +39,7 @@ type Context struct {
 	exactState    bool             // a warning about the input or the state of an entity is a mismatch
 	inputMismatch bool             // checkInputFields has stalled the run
 	decodeErrors  map[string]error // see noteDecodeError
+	loggedErrors  map[string]bool  // see logEarlierError
 
 	seed  []byte // of UUIDs and random numbers; empty if the server has sent none
 	since map[string]bool
@@ -169,16 +170,22 @@ func Compensate[In, Out any](c *Context, s *Step[In, Out], in In) {
 	}
 	c.checkCompensationPolicy(s.name, s.raise)
 	call := c.newCall(s.target(), in)
-	call.Kind, call.CompensatedBy = apiv1.CallKind_CALL_KIND_COMPENSATION, ""
+	call.Kind, call.CompensatedBy, call.ReadOnly = apiv1.CallKind_CALL_KIND_COMPENSATION, "", false
 	c.machine.Register(call, &s.options.Options)
 }
 
 // Canceled reports whether the execution has been asked to stop. It stays true after the function has handled
 // ErrCanceled, and changes at the same point in every replay. Return ErrCanceled to end the execution.
-func Canceled(c *Context) bool { return c.machine.Enter() == nil && c.machine.Canceled() }
+func Canceled(c *Context) bool {
+	if c.machine.Enter() != nil {
+		return false
+	}
+	c.machine.NameCancel()
+	return c.machine.Canceled()
+}
 
 // Shield runs f, and protects its calls and branches from a cancellation and from the failure of another branch.
-// Use it for clean-up calls. ForceCancel and the execution's time limit still interrupt them.
+// Use it for clean-up calls, because FinalCancel prevents all others. ForceCancel and the execution's time limit still interrupt them.
 //
 //	defer pawl.Shield(c, func() { unlock.Must(c, account) })
 func Shield(c *Context, f func()) {

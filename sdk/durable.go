@@ -20,7 +20,7 @@ import (
 // f may run again from its first line at any time. In such a replay, calls that have ended return their recorded
 // results. Effects, clocks and random numbers therefore belong in steps, and concurrency in Spawn, Each and Race.
 // The analyser sdk/cmd/pawlvet checks this.
-//   - A failing step is retried for about a day, or up to its own limit, and then waits for Execution.Retry or
+//   - A failing step is retried for 23 hours, or up to its own limit, and then waits for Execution.Retry or
 //     Execution.Resolve. The call returns the step's error only if it is terminal, or if the call has Step.OnError.
 //   - If f returns a *CallError or an error from Terminal, its compensations run and the execution ends. Any other
 //     error, a panic, and the cases of StrictFunction stall the execution until a deployment fixes it.

@@ -12,8 +12,10 @@ const Raise ErrorPolicy = "raise"
 // OnError returns a copy of the step with an error policy. With Raise, a call returns a *CallError when the step
 // reaches its retry limit, which is five retries by default. Use it where the function handles the failure:
 //
-//	if _, err := sendSMS.OnError(pawl.Raise).Call(c, text); errors.Is(err, pawl.ErrStepFailed) {
+//	if _, err := sendSMS.OnError(pawl.Raise).Call(c, text); pawl.CallFailed(err) {
 //		sendMail.Must(c, text)
+//	} else if err != nil {
+//		return "", err
 //	}
 //
 // A recorded call keeps its policy after a deployment. Classic functions and jobs ignore the option. Registering the

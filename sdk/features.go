@@ -15,6 +15,7 @@ import (
 // The optional features of a cluster.
 const (
 	featureBuilds                = "builds"
+	featureCancelFinal           = "cancel_final"
 	featureCheckpoints           = "checkpoints"
 	featureCompensationSelection = "compensation_selection"
 	featureForwardOnly           = "forward_only"
@@ -26,6 +27,7 @@ const (
 	featureRequestContext        = "request_context"
 	featureRerunAllLater         = "rerun_all_later"
 	featureRerunResult           = "rerun_result"
+	featureStallExits            = "stall_exits"
 	featureStepDefaults          = "step_defaults"
 	featureTaskLogs              = "task_logs"
 	featureTools                 = "tools"
@@ -78,6 +80,10 @@ func (c *Client) awaitFeature(ctx context.Context, feature string) error {
 
 func describeFeature(feature string) string {
 	switch feature {
+	case featureCancelFinal:
+		return "final cancellations"
+	case featureStallExits:
+		return "abandoned attempts and confirmed resolutions"
 	case featureForwardOnly:
 		return "forward-only functions"
 	case featureRepairs:

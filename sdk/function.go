@@ -53,7 +53,8 @@ func Version(n int) FunctionOption { return func(f *functionCode) { f.version = 
 
 // Dropped lists the names of calls that were removed from the function, so that their records do not stall a
 // replay. It accepts steps, task types, workflows, "uuid", "now", "random" and "since.TAG". A remaining call with
-// such a name runs again if its arguments change.
+// such a name runs again if its arguments change. If another call replaces the removed one, use Since instead, or the
+// work runs twice.
 func Dropped(steps ...string) FunctionOption {
 	return func(f *functionCode) { f.dropped = append(f.dropped, steps...) }
 }

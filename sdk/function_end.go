@@ -83,6 +83,7 @@ func (c *Context) conclude(body *replay.Future, fresh bool) *apiv1.AdvanceReport
 		return c.endCanceled()
 	}
 	c.checkBranches(m.UnreadErrors())
+	m.CheckCancelNotice(body)
 	m.CheckConsumedMessages()
 	if step := m.UnansweredStep(); step != "" && !c.forwardOnly() {
 		c.log.Warn("function continues with new input while the outcome of a step is unknown, and the next round gets new idempotency keys; "+

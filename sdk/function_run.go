@@ -447,6 +447,9 @@ func (r *functionRun) load() {
 	config.Trace, config.DependsOnRules = w.options.replayCheck != nil, w.rulesWarning(r.job.handler, t.ExecutionId)
 	config.DependsOnOrder = w.messageOrderWarning(r.job.handler, t.ExecutionId)
 	config.WaitsForSeveralNames = w.codeOrderWarning(r.job.handler, r.history, t.ExecutionId)
+	if kit := w.kit; kit != nil {
+		config.IgnoredCancel = func(location string) { kit.WarnOfIgnoredCancel(r.job.handler.function.name, location) }
+	}
 	if r.earlier == nil {
 		config.Changed = func(ref string) {
 			r.job.handler.log.warn("call has other arguments than its record; using the recorded result", "execution", t.ExecutionId, "call", ref)

@@ -55,7 +55,7 @@ func (c *Context) newCall(t target, in any) *apiv1.NewCall {
 	c.checkArguments(t.function, input)
 	if t.step != nil {
 		c.checkDeclaredOnce(t.name, t.step)
-		call.CompensatedBy = t.step.compensation
+		call.CompensatedBy, call.ReadOnly = t.step.compensation, t.step.readOnly && c.reportedRules() == rules06
 	}
 	if t.domain != nil {
 		if call.Domain = *t.domain; call.Domain == "" {
@@ -142,20 +142,26 @@ func (f *Future[T]) await() (value T, err error) {
 	if f.branch {
 		f.c.noteContinue(f.inner)
 		if errors.Is(f.inner.Err, ErrCanceled) && f.c.machine.Canceled() {
+			f.c.machine.NoticeCancel(f.inner)
 			f.c.machine.Acknowledge(f.inner)
 		}
 		value, _ = f.inner.Value.(T)
 		return value, f.inner.Err
 	}
 	r := f.inner.Result()
+	var notice *replay.CancelNotice
 	if r.Outcome == apiv1.RecordedCall_CANCELED {
+		notice = f.c.machine.NoticeCancel(f.inner)
 		f.c.machine.Acknowledge(f.inner)
 	}
 	if r.KeepsSignal {
 		f.c.machine.NoteBadSignal(f.inner, "")
 	}
 	if r.Outcome != apiv1.RecordedCall_COMPLETED {
-		return value, newCallError(f.inner)
+		failure := newCallError(f.inner)
+		failure.cancelNotice = notice
+		f.c.logEarlierError(failure)
+		return value, failure
 	}
 	if _, unused := any((*T)(nil)).(*struct{}); unused {
 		return value, nil

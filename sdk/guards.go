@@ -22,6 +22,9 @@ func (o *stepOptions) checkTypes(in, out reflect.Type) error {
 	if o.Strict && o.NotStrict {
 		return errors.New("it has both Strict and NotStrict; remove one of them")
 	}
+	if o.readOnly && o.compensation != "" {
+		return errors.New("it has both ReadOnly and CompensatedBy, but a read leaves nothing to undo; remove one of them")
+	}
 	if !o.inline { // Each call of an inline step has its own input type.
 		if err := o.checkInput(in); err != nil {
 			return err

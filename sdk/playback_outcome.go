@@ -22,7 +22,8 @@ func (p *playback) outcome() *ReplayOutcome {
 		return o
 	}
 	for _, r := range p.past.calls {
-		replaced := r.Outcome == apiv1.RecordedCall_DROPPED && !replay.IsEffect(r.Kind) // A later record may repeat a dropped wait.
+		// A later record may repeat a dropped wait, or correct the arguments of a step.
+		replaced := r.Outcome == apiv1.RecordedCall_DROPPED && (!replay.IsEffect(r.Kind) || p.records[replay.Replacement(r.Ref)] != nil)
 		if !used[r.Ref] && !r.Compensation && isCompared(r.Kind) && !replaced && !r.AfterFailure && !r.Undecided && !r.Refused {
 			o.addDifference("the function does not make the recorded call %s", r.Ref)
 		}

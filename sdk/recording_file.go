@@ -57,8 +57,8 @@ type recordingCall struct {
 	Compensation, Cleanup, Unvalidated  bool
 	Strict, UnknownOutcome, Refused     bool
 	Retried, AfterFailure, Handler      bool
-	Undecided                           bool
-	SameAs                              string
+	Undecided, NotHappened              bool
+	SameAs, EarlierError                string
 	Branch                              []struct{ ID, OpenedAfter, Item, Items, StartedAfter uint32 }
 	Input, Output                       json.RawMessage
 }
@@ -143,6 +143,7 @@ func (c *recordingCall) record() (*apiv1.RecordedCall, error) {
 		Compensation: c.Compensation, Cleanup: c.Cleanup, Unvalidated: c.Unvalidated,
 		Strict: c.Strict, UnknownOutcome: c.UnknownOutcome, Refused: c.Refused, Retried: c.Retried, AfterFailure: c.AfterFailure, Handler: c.Handler,
 		Undecided: c.Undecided, SameAs: c.SameAs, Arrival: c.Arrival, DeliverAt: c.DeliverAt,
+		NotHappened: c.NotHappened, EarlierError: c.EarlierError,
 	}
 	if keyIsSeparate(kind) {
 		r.Key = c.Key

@@ -13,6 +13,7 @@ import (
 type Resolution struct {
 	action          apiv1.ResolveCallRequest_Action
 	result, message string
+	confirmed       bool
 	err             error // of an invalid result
 }
 
@@ -38,19 +39,39 @@ func ResolveAgain() Resolution { return Resolution{action: apiv1.ResolveCallRequ
 // function no longer waits for.
 func ResolveHappened() Resolution { return Resolution{action: apiv1.ResolveCallRequest_HAPPENED} }
 
-// ResolveNotHappened is like ResolveHappened, but records that the call has had no effect.
+// ResolveNotHappened is like ResolveHappened, but records that the call has had no effect. It also applies to
+// a failing step, which then waits until a deployment corrects its arguments, or until ResolveAgain.
 func ResolveNotHappened() Resolution {
 	return Resolution{action: apiv1.ResolveCallRequest_NOT_HAPPENED}
 }
 
+// ResolveAbandon ends the running attempt of a step as if its worker were lost. The outcome of the attempt is unknown,
+// and a retry has the same idempotency key. The worker may keep running it.
+func ResolveAbandon() Resolution { return Resolution{action: apiv1.ResolveCallRequest_ABANDON} }
+
 // ResolveNewWork runs a waiting call although an equal call of an earlier round has had its effect.
 func ResolveNewWork() Resolution { return Resolution{action: apiv1.ResolveCallRequest_NEW_WORK} }
+
+// Confirmed returns a copy of ResolveNotHappened that also applies to a completed step of an unsuccessful keyed execution.
+// The next call with that key then runs the step again, so confirm only a read or an effect that was undone.
+func (r Resolution) Confirmed() Resolution {
+	r.confirmed = true
+	return r
+}
+
+// feature returns the feature that the cluster needs for the resolution.
+func (r Resolution) feature() string {
+	if r.confirmed || r.action == apiv1.ResolveCallRequest_ABANDON {
+		return featureStallExits
+	}
+	return featureForwardOnly
+}
 
 // Resolve applies a decision to one call of a forward-only execution. call is the CallId of a remedy, a task id, or a
 // reference name in the current round. The only option is WithReason.
 //
-// Resolve returns ErrNotFound if the call does not exist, ErrConflict if a worker is running it or the decision does
-// not apply, and errors.ErrUnsupported if the cluster is too old.
+// Resolve returns ErrNotFound if the call does not exist, ErrConflict if the decision does not apply to the call in its
+// current state, and errors.ErrUnsupported if the cluster is too old.
 func (e *Execution[Out]) Resolve(ctx context.Context, call string, r Resolution, opts ...VerbOption) error {
 	o := applyOptions("resolve", opts, []string{"WithReason"})
 	err := cmp.Or(o.err, r.err)
@@ -58,12 +79,12 @@ func (e *Execution[Out]) Resolve(ctx context.Context, call string, r Resolution,
 		err = errors.New("the resolution is empty; use a function such as ResolveResult, ResolveError or ResolveAgain")
 	}
 	if err == nil {
-		err = e.client.require(ctx, featureForwardOnly)
+		err = e.client.require(ctx, r.feature())
 	}
 	if err == nil {
 		var res *apiv1.ResolveCallResponse
 		res, err = e.client.executions.Resolve(ctx, &apiv1.ResolveCallRequest{
-			ExecutionId: e.ID, Call: call, Action: r.action, Result: r.result, Error: r.message, Reason: o.Reason,
+			ExecutionId: e.ID, Call: call, Action: r.action, Result: r.result, Error: r.message, Reason: o.Reason, Confirmed: r.confirmed,
 		})
 		if warning := res.GetWarning(); warning != "" {
 			e.client.log.Warn("resolved a call by its reference name", "execution", e.ID, "warning", e.client.withNamespaceFlag(warning))

@@ -30,7 +30,7 @@ type stepOptions struct {
 	defaults          *apiv1.StepDefaults // nil if no option sets one
 	err               error               // of the first invalid option
 	remote, inline    bool
-	shared            bool
+	shared, readOnly  bool
 	compensation      string
 	compensationInput reflect.Type
 	input, result     reflect.Type
@@ -54,6 +54,14 @@ func Was(names ...string) StepOption {
 //   - A worker refuses a function's call, or a job, whose input has fields that In lacks.
 //   - The declaration panics if In or Out has a field that JSON cannot carry, such as an unexported one.
 func Strict() StepOption { return func(o *stepOptions) { o.Strict = true } }
+
+// ReadOnly declares that a step has no effect, such as a lookup or a poll. In a forward-only function:
+//   - The outcome of a call is never unknown, so the function can repeat it without a key.
+//   - A completed call does not keep a keyed child from being replaced after that child has failed.
+//
+// The call stays strict; see NotStrict. A recorded call keeps the option that it was made with. Classic functions and
+// jobs ignore the option. The declaration panics if the step also has CompensatedBy.
+func ReadOnly() StepOption { return func(o *stepOptions) { o.readOnly = true } }
 
 // Shared lets any worker that serves the step run this program's calls of it. By default, they run only on workers that
 // serve the calling function, or that serve no function. Use it if workers of different functions have the same code
@@ -84,7 +92,7 @@ func NewStep[In, Out any](name string, f func(context.Context, In) (Out, error),
 }
 
 // RemoteStep refers to a step that another program serves. The caller does not see that program's options, so
-// repeat Was, Strict and CompensatedBy in opts. Retries and timeouts come from the program that serves the step.
+// repeat Was, Strict, ReadOnly and CompensatedBy in opts. Retries and timeouts come from the program that serves the step.
 func RemoteStep[In, Out any](name string, opts ...StepOption) *Step[In, Out] {
 	declared.addRemote(remoteName{name: name})
 	return newStep[In, Out](name, nil, opts)

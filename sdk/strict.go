@@ -36,7 +36,7 @@ func NewStrictEntity[S any](name string, opts ...EntityOption[S]) *Entity[S] {
 }
 
 // NotStrict lets a strict function use the step's recorded result although the arguments have changed, and repeat
-// the step after an unknown outcome. It suits a read, or a model call whose prompt a deployment may edit.
+// the step after an unknown outcome. It suits a model call whose prompt a deployment may edit. For a read, see ReadOnly.
 func NotStrict() StepOption { return func(o *stepOptions) { o.NotStrict = true } }
 
 // NotStrict is like the step option NotStrict. The call may also return the result of an execution that has the same

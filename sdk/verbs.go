@@ -258,8 +258,21 @@ func (e *Execution[Out]) Terminate(ctx context.Context, reason string, opts ...V
 // finish. If the function returns that error, its compensations run and the execution ends as Terminated.
 // Cancel does not wait for that. A JSON workflow runs the compensations of its steps, if it has any, ends as
 // Terminated, and starts its failure workflow. Each further Cancel interrupts a function again.
+//
+// A function may handle the error and continue. Use FinalCancel if it must stop.
 func (e *Execution[Out]) Cancel(ctx context.Context, reason string) error {
 	_, err := e.client.executions.Cancel(ctx, &apiv1.CancelExecutionRequest{ExecutionId: e.ID, Reason: reason})
+	return e.did("cancel", err)
+}
+
+// FinalCancel is like Cancel, but the function cannot continue. The execution and its descendants can make only shielded
+// calls and register compensations, and they compensate however they end. Repeating it has no effect. It returns
+// errors.ErrUnsupported if the cluster is too old.
+func (e *Execution[Out]) FinalCancel(ctx context.Context, reason string) error {
+	err := e.client.require(ctx, featureCancelFinal)
+	if err == nil {
+		_, err = e.client.executions.Cancel(ctx, &apiv1.CancelExecutionRequest{ExecutionId: e.ID, Reason: reason, Final: true})
+	}
 	return e.did("cancel", err)
 }
 

@@ -25,7 +25,7 @@ var liveRate = pawl.NewStep("live_rate", func(_ context.Context, to destination)
 
 var postage = pawl.NewDurable("postage", func(c *pawl.Context, to destination) (int, error) {
 	cents, err := liveRate.OnError(pawl.Raise).Call(c, to)
-	if _, failed := errors.AsType[*pawl.CallError](err); failed {
+	if pawl.CallFailed(err) {
 		return flatRate, nil
 	}
 	return cents, err

@@ -47,6 +47,8 @@ type branch struct {
 	lateWaits int // see maxLateWaits
 	effects   int // the number of its effects and registrations
 
+	cancelNotice *CancelNotice // of the newest cancellation that it has received
+
 	lastResult   *Future   // the effect whose result it has read last, also through another branch
 	unregistered *Future   // lastResult, if it was read while doomed and no registration has followed
 	badSignals   []*Future // those that it has received since its last effect
@@ -71,6 +73,9 @@ func (m *Machine) spawn(parent *branch, s *scope, body func() (any, error)) *Fut
 	if parent != nil {
 		b.doomed = parent.doomed && !(parent.exiting && parent.mayCleanUp)
 		b.shielded, b.awareOf, b.badSignals = parent.shielded, parent.awareOf, slices.Clip(parent.badSignals)
+		if !b.shielded {
+			b.cancelNotice = parent.cancelNotice
+		}
 	}
 	b.future.branch, b.future.scope = b, s
 	if b.older != nil {
@@ -394,6 +399,8 @@ func (m *Machine) exit(b *branch) {
 		if b.future.Err != nil {
 			m.unreadErrors[&b.future] = struct{}{}
 			m.noteFailure(&b.future)
+		} else if !b.future.Dropped {
+			m.CheckCancelNotice(&b.future)
 		}
 		m.trackConsumer(&b.future)
 		m.finish(&b.future)

@@ -78,7 +78,9 @@ func (m *Machine) Call(call *apiv1.NewCall, options *Options) *Future {
 		if m.stopped(b) {
 			m.unwind()
 		}
-		call.Shielded = b.shielded
+		if call.Shielded = b.shielded; !b.shielded {
+			m.CheckCancelNotice(&b.future)
+		}
 	}
 	if isEffect(call.Kind) {
 		b.noteEffect()

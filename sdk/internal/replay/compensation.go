@@ -73,7 +73,8 @@ func (m *Machine) verifyRegistration(f *Future) string {
 	if neighbours := m.registrations[m.lastOrdered]; len(neighbours) > 0 {
 		if r := neighbours.firstUnused(); r != nil {
 			return fmt.Sprintf("the function registers %s in place of the recorded %s, so both would run; "+
-				"add Was(%q) to the new step, or Dropped(%q) to the function if both should run", call.Name, r.Ref, r.Name, r.Name)
+				"add Was(%q) to the new step, or %s", call.Name, r.Ref, r.Name,
+				m.advice(fmt.Sprintf("Dropped(%q) to the function if both should run", r.Name), "guard the change with Since"))
 		}
 		delete(m.registrations, m.lastOrdered)
 	}

@@ -34,6 +34,7 @@ func (j *journal) Update(calls []*apiv1.RecordedCall) {
 			r.Id, r.Outcome, r.Entry, r.Output, r.Reason, r.Arrival = c.Id, c.Outcome, c.Entry, c.Output, c.Reason, c.Arrival
 			r.Request, r.Unvalidated, r.UnknownOutcome, r.Refused, r.SameAs = c.Request, c.Unvalidated, c.UnknownOutcome, c.Refused, c.SameAs
 			r.Overtaken, r.ResultHistory, r.KeepsSignal = c.Overtaken, c.ResultHistory, c.KeepsSignal
+			r.NotHappened, r.EarlierError = c.NotHappened, c.EarlierError
 			j.close(r)
 		} else if c.Kind == kindCancellation {
 			j.size++
@@ -139,7 +140,7 @@ func (m *Machine) deliver() bool {
 		heap.Pop(&m.results)
 		switch {
 		case r.Refused:
-			m.setFault(Ambiguous, refusedJoin(r), Cause{})
+			m.setFault(Ambiguous, m.refusedJoin(r), Cause{})
 		case r.Kind == kindCancellation:
 			m.deliverCancellation(r)
 		case m.draining && !isEffect(r.Kind):

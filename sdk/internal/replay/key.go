@@ -11,13 +11,13 @@ type stepKey struct{ name, key string }
 
 // keyedCall is the newest call of a run with one stepKey.
 type keyedCall struct {
-	ref    string
+	record *record
 	digest uint64
 }
 
 // hasStepKey reports whether a call has a key that is not part of its digest.
 func hasStepKey(call *apiv1.NewCall) bool {
-	return call.Key != "" && (call.Kind == kindStep || call.Kind == kindTask)
+	return call.Key != "" && isStepOrTask(call.Kind)
 }
 
 // byIdentity returns the oldest unused record that has the call's arguments and no conflicting key, or nil. A record
@@ -32,10 +32,13 @@ func (m *Machine) byIdentity(g *group, call *apiv1.NewCall) *record {
 // linkKey links a call to the previous call of the run with the same key.
 func (m *Machine) linkKey(f *Future) {
 	previous := ensure(&m.keyed, stepKey{f.call.Name, f.call.Key})
-	if previous.ref != "" && previous.digest != f.call.Digest {
-		m.abort(Ambiguous, reusedKey(f.call, previous.ref))
+	if r := previous.record; r != nil {
+		if previous.digest != f.call.Digest && !m.mayChangeArguments(f, r) {
+			m.abort(Ambiguous, m.reusedKey(f.call, r))
+		}
+		f.call.Repeats = r.Ref
 	}
-	f.call.Repeats, *previous = previous.ref, keyedCall{f.record.Ref, f.call.Digest}
+	*previous = keyedCall{f.record, f.call.Digest}
 }
 
 // verifyKey checks that no unused, required record has the key of a new call. Such a record has other arguments.
@@ -48,14 +51,15 @@ func (m *Machine) verifyKey(f *Future) string {
 			if r := g.withKey(f.call.Key).records.firstUnused(); r != nil && r.Held {
 				return changedRetry(r)
 			} else if r != nil {
-				return reusedKey(f.call, r.Ref)
+				return m.reusedKey(f.call, r)
 			}
 		}
 	}
 	return ""
 }
 
-func reusedKey(call *apiv1.NewCall, ref string) string {
+func (m *Machine) reusedKey(call *apiv1.NewCall, r *record) string {
 	return fmt.Sprintf("the function calls %s with the key of the call %s, but with other arguments; "+
-		"pass the same arguments for the same work, or another key for other work", call.Name, ref)
+		"pass the same arguments for the same work, or another key for other work%s",
+		call.Name, r.Ref, m.advice("", ", and keep the keys of recorded calls")+m.correctionAdvice(r))
 }

@@ -41,6 +41,9 @@ type Config struct {
 	DependsOnOrder func(winner, loser string)
 	// WaitsForSeveralNames is called at most once, if the code waits for two messages at once. It may be nil.
 	WaitsForSeveralNames func(first, second string)
+	// IgnoredCancel is called if a forward-only function continues without testing for a cancellation. location is the
+	// source line that has received the error. It may be nil.
+	IgnoredCancel func(location string)
 	// Input is the function's input.
 	Input string
 	// Dropped lists the names of calls that were removed from the function.

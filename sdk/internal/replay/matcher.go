@@ -59,7 +59,7 @@ func (m *Machine) match(f *Future) bool {
 		m.handles[f.call.Key] = true
 	}
 	m.unverified = append(m.unverified, callSite{future: f, position: m.position, afterEnd: m.reachedEnd()})
-	var same, extended, candidate, taken *record
+	var same, extended, candidate, taken, wrong *record
 	for i := -1; i < len(f.options.Was); i++ {
 		g := m.groups[groupKey{f.name(i), f.call.Kind}]
 		if g == nil {
@@ -67,7 +67,7 @@ func (m *Machine) match(f *Future) bool {
 		}
 		m.declare(g, f.call.Kind)
 		same, candidate = older(same, m.byIdentity(g, f.call)), older(candidate, m.byPlace(g, f.call.Kind))
-		extended = older(extended, m.byDefaults(g, f))
+		extended, wrong = older(extended, m.byDefaults(g, f)), older(wrong, m.correctable(g, f))
 		if list := g.taken[f.call.Digest]; len(list) > 0 {
 			taken = older(taken, list[0])
 		}
@@ -86,6 +86,8 @@ func (m *Machine) match(f *Future) bool {
 		m.mismatch(fmt.Sprintf("the function calls %s with the arguments of the recorded call %s, but an earlier call of %s with other arguments "+
 			"has used that record; guard the added call with Since", f.call.Name, taken.Ref, f.call.Name))
 		return false
+	case wrong != nil:
+		m.correct(f, wrong)
 	case candidate != nil && candidate.Key == "" && !hasStepKey(f.call) && !(f.implicit && f.options.Strict) && m.allowsPlace(candidate):
 		m.useByPlace(f, candidate)
 	default:

@@ -35,7 +35,7 @@ const (
 	GuardPrefix = "since."
 	// CallbackID is the name of the value that identifies a callback's handle.
 	CallbackID = "callback.id"
-	// againSuffix marks the reference name of a wait that replaces a dropped one; see reopen.
+	// againSuffix marks the reference name of a call that replaces a dropped one; see reopen and correct.
 	againSuffix = "__again"
 )
 

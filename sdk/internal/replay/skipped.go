@@ -29,12 +29,21 @@ func (m *Machine) verifyNotSkipped(site callSite) string {
 			if r := (*list)[i]; r.future != nil {
 				*list = slices.Delete(*list, i, i+1)
 			} else if !m.mayReach(r, site.future.scope) {
-				return fmt.Sprintf("the function makes the new call %s, but has skipped the recorded call %s, which is strict or belongs to a strict function; "+
-					"guard the change with Since, or add Dropped(%q) to the function if both calls should run", call.Ref, r.Ref, r.Name)
+				return m.skippedCall(site, r)
 			}
 		}
 	}
 	return ""
+}
+
+func (m *Machine) skippedCall(site callSite, r *record) string {
+	call := site.future.call
+	if m.forwardOnly() && r.rank() > site.position {
+		return m.replacedCall(call, r, false)
+	}
+	return fmt.Sprintf("the function makes the new call %s, but has skipped the recorded call %s, which is strict or belongs to a strict function; "+
+		"guard the change with Since, or add Dropped(%q) to the function if %s", call.Ref, r.Ref, r.Name,
+		m.advice("both calls should run", "that call was removed and no other call does its work"))
 }
 
 // verifyNotMovedInto checks that no effect is skipped before a held call or an open child, which may now do its work.

@@ -113,15 +113,17 @@ func UserStack() string {
 
 // UserFrames yields the calling goroutine's frames, innermost first, without those of the runtime and the SDK.
 func UserFrames(yield func(runtime.Frame) bool) {
-	const sdk = "github.com/pawlhq/pawl/sdk"
 	var buffer [maxFrames]uintptr
 	frames := runtime.CallersFrames(buffer[:runtime.Callers(1, buffer[:])])
 	for more := true; more; {
 		var f runtime.Frame
 		f, more = frames.Next()
-		inSDK := strings.HasPrefix(f.Function, sdk) && !strings.HasSuffix(f.File, "_test.go")
-		if !inSDK && !strings.HasPrefix(f.Function, "runtime.") && !yield(f) {
+		if !isSDKFrame(f) && !strings.HasPrefix(f.Function, "runtime.") && !yield(f) {
 			return
 		}
 	}
+}
+
+func isSDKFrame(f runtime.Frame) bool {
+	return strings.HasPrefix(f.Function, "github.com/pawlhq/pawl/sdk") && !strings.HasSuffix(f.File, "_test.go")
 }

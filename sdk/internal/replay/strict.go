@@ -41,6 +41,9 @@ func (m *Machine) isStrict(f *Future) bool {
 // markUnknown notes that the code has continued without the outcome of f.
 func (m *Machine) markUnknown(f *Future) {
 	kind := f.call.GetKind()
+	if f.call.GetReadOnly() && m.forwardOnly() {
+		return
+	}
 	if acceptsKey(kind) && (m.config.Strict || m.config.DependsOnRules != nil && f.Dropped && classOf(kind) != kindChild) {
 		ensure(&m.unknown, f.signature()).add(f.record, f.call.Branch)
 	}
@@ -112,7 +115,7 @@ func (f *Future) abandonedCalls(yield func(*Future) bool) {
 func (m *Machine) checkIntent(f *Future) {
 	call, isNew := f.call, f.record.unsent && !f.call.Interrupted
 	if r := m.refusals[f.signature()]; r != nil && isNew && call.Strict && call.Conflict == apiv1.NewCall_JOIN {
-		m.abort(Ambiguous, refusedJoin(r))
+		m.abort(Ambiguous, m.refusedJoin(r))
 	}
 	set := m.unknown[f.signature()]
 	if set == nil || call.Key != "" || m.config.Strict && !(isNew && call.Strict) {
@@ -126,15 +129,16 @@ func (m *Machine) checkIntent(f *Future) {
 			"; for separate work, give only the new call a key with WithKey")
 	case m.config.Strict:
 		m.abort(Ambiguous, fmt.Sprintf("the strict function repeats the call %s, whose outcome is unknown; "+
-			"call %s.WithKey with the same key for a retry, or with different keys for separate work", ref, call.Name))
+			"call %s.WithKey with the same key for a retry, or with different keys for separate work%s", ref, call.Name, m.readOnlyAdvice(call)))
 	default:
 		m.noteRules("it repeats the dropped call " + ref + ", which is a retry under the rules of 0.4 and new work under those of 0.3")
 	}
 }
 
-func refusedJoin(r *record) string {
-	return fmt.Sprintf("the key of the strict call %s belongs to an execution with another input, or to the caller itself; "+
-		"use another key for this call only, WithKeyFreeAtEnd to start new work, or NotStrict to accept that execution's result (%s)", r.Ref, r.Reason)
+func (m *Machine) refusedJoin(r *record) string {
+	remedy := m.advice("use another key for this call only, WithKeyFreeAtEnd to start new work, or NotStrict to accept that execution's result",
+		"pass the same input, or add NotStrict to accept that execution's result; another key for this call, or WithKeyFreeAtEnd, does the work again")
+	return fmt.Sprintf("the key of the strict call %s belongs to an execution with another input, or to the caller itself; %s (%s)", r.Ref, remedy, r.Reason)
 }
 
 // applyChildRules handles the children among the effects that a returning function would wait for. It returns the

@@ -81,6 +81,8 @@ func (m *Machine) verifyCall(site callSite, later []callSite) (reason string) {
 		if reason = m.verifyNew(site); m.firstAdded == nil && !isInstant(r.Kind) {
 			m.firstAdded = r
 		}
+	case f.isCorrection():
+		reason = m.verifyNew(site)
 	case ordered && m.highestChange != nil && r.place < m.highestChange.place:
 		reason = movedAndChanged(m.highestChange, "it now precedes "+r.Ref)
 	case f.byPlace:
@@ -113,6 +115,10 @@ func (m *Machine) verifyPlace(f *Future) string {
 	}
 	if m.isStrict(f) && r.Held {
 		return changedRetry(r)
+	}
+	if m.isStrict(f) && m.forwardOnly() {
+		return fmt.Sprintf("the function calls the strict step %s with other arguments than the recorded call %s%s; restore the arguments, "+
+			"or guard the change with Since%s", f.call.Name, r.Ref, changedField(f, r), m.correctionAdvice(r))
 	}
 	if m.isStrict(f) {
 		return fmt.Sprintf("the function calls the strict step %s with other arguments than the recorded call %s; restore the arguments, "+
@@ -190,7 +196,7 @@ func (m *Machine) verifyNew(site callSite) string {
 	m.markPossibleRepeat(f)
 	if r := m.unusedNamesake(f); r != nil {
 		return fmt.Sprintf("the function makes the new call %s, but has not used the recorded call %s, which may be the same call; "+
-			"guard the change with Since, or add Dropped(%q) to the function if the recorded call was removed", call.Ref, r.Ref, r.Name)
+			"guard the change with Since%s", call.Ref, r.Ref, m.advice(fmt.Sprintf(", or add Dropped(%q) to the function if the recorded call was removed", r.Name), ""))
 	}
 	if call.Kind == kindRegistration {
 		return cmp.Or(m.verifyNotReregistered(f), m.verifyNotRenamed(site, kindRegistration), m.verifyRegistration(f))
@@ -217,7 +223,11 @@ func (m *Machine) verifyNotRenamed(site callSite, class apiv1.CallKind) string {
 	}
 	strays := m.strays[class]
 	r := strays[slices.IndexFunc(strays, func(r *record) bool { return r.rank() > site.position && r.group.stray })]
-	if class == kindChild || class == kindTask || class == kindSend || site.future.call.Child {
+	lacksWas := class == kindChild || class == kindTask || class == kindSend || site.future.call.Child
+	if m.forwardOnly() {
+		return m.replacedCall(site.future.call, r, !lacksWas && site.future.call.Kind == r.Kind)
+	}
+	if lacksWas {
 		return fmt.Sprintf("the function makes the new call %s, but has not used the recorded call %s, whose name this worker does not declare; "+
 			"guard the change with Since, or add Dropped(%q) to the function if both calls should run", site.future.call.Ref, r.Ref, r.Name)
 	}

@@ -18,6 +18,8 @@ type Kit interface {
 	RunWorker(ctx context.Context, w Worker) error
 	// Mock returns the pawl.Declaration that replaces the step or function of a queue, or nil.
 	Mock(queue string) any
+	// WarnOfIgnoredCancel reports that a function has continued without testing for the cancellation that it received at location.
+	WarnOfIgnoredCancel(function, location string)
 }
 
 // Worker is a worker whose Run method has been called.
