@@ -6,6 +6,10 @@
 //
 // The second form needs a tool directive in go.mod, which "pawl new go" writes. The comment //pawlvet:ignore suppresses
 // the reports for its line.
+//
+// Warnings do not change the exit code. They cover a forward-only function that continues after a cancellation without
+// testing for it, and map order in generic code, in libraries and in sorts with ties. go vet caches a successful
+// result, so only the first form repeats the warnings for unchanged code.
 package main
 
 import (

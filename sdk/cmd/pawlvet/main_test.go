@@ -18,18 +18,38 @@ func TestMain(m *testing.M) {
 }
 
 func TestVetReportsExactlyTheMarkedLines(t *testing.T) {
-	source, err := os.ReadFile("testdata/orders/orders.go")
-	if err != nil {
-		t.Fatal(err)
+	out, err := exec.CommandContext(t.Context(), "go", "vet", "-vettool="+tool(t), "./testdata/orders", "./testdata/dates").CombinedOutput()
+	if err == nil {
+		t.Error("go vet succeeded, want a failure")
 	}
-	tool, err := os.Executable()
+	wantMarkedLines(t, "orders", out)
+}
+
+// The test runs the tool directly, because go vet would cache its success and omit the warnings.
+func TestWarningsDoNotChangeTheExitCode(t *testing.T) {
+	out, err := exec.CommandContext(t.Context(), tool(t), "./testdata/advice").CombinedOutput()
+	if err != nil || strings.Count(string(out), ": warning: ") != strings.Count(string(out), "\n") {
+		t.Errorf("got %v and this output, want only warnings:\n%s", err, out)
+	}
+	wantMarkedLines(t, "advice", out)
+}
+
+// tool returns the path of a program that runs pawlvet.
+func tool(t *testing.T) string {
+	path, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv("PAWLVET_TEST_TOOL", "1")
-	out, err := exec.CommandContext(t.Context(), "go", "vet", "-vettool="+tool, "./testdata/orders", "./testdata/dates").CombinedOutput()
-	if err == nil {
-		t.Error("go vet succeeded, want a failure")
+	return path
+}
+
+// wantMarkedLines compares the reports in out with the comments of a package in testdata.
+func wantMarkedLines(t *testing.T, name string, out []byte) {
+	t.Helper()
+	source, err := os.ReadFile("testdata/" + name + "/" + name + ".go")
+	if err != nil {
+		t.Fatal(err)
 	}
 	reports := slices.DeleteFunc(slices.Collect(strings.Lines(string(out))), func(line string) bool { return strings.HasPrefix(line, "#") })
 	for n, line := range strings.Split(string(source), "\n") {
@@ -38,7 +58,7 @@ func TestVetReportsExactlyTheMarkedLines(t *testing.T) {
 			continue
 		}
 		i := slices.IndexFunc(reports, func(report string) bool {
-			return strings.Contains(report, fmt.Sprintf("orders.go:%d:", n+1)) && strings.Contains(report, want)
+			return strings.Contains(report, fmt.Sprintf("%s.go:%d:", name, n+1)) && strings.Contains(report, want)
 		})
 		if i < 0 {
 			t.Errorf("line %d: got no report, want %q", n+1, want)

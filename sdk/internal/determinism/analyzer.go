@@ -22,7 +22,8 @@ const (
 	ignoreComment = "//pawlvet:ignore"
 )
 
-// Analyzer reports the system clock, randomness, goroutines and map order in function code.
+// Analyzer reports the system clock, randomness, goroutines and map order in function code. It prints warnings
+// to standard error, where they do not affect the exit code.
 var Analyzer = &analysis.Analyzer{
 	Name:      "pawlvet",
 	Doc:       "report clocks, randomness, goroutines and map order in durable functions\n\nThe comment " + ignoreComment + " suppresses the reports for its line.",
@@ -31,7 +32,7 @@ var Analyzer = &analysis.Analyzer{
 }
 
 // nondeterministic marks an exported function that function code must not call. It describes the first problem.
-type nondeterministic struct{ Module, Message string }
+type nondeterministic struct{ Module, Message, Category string }
 
 // AFact implements analysis.Fact.
 func (*nondeterministic) AFact() {}
@@ -67,15 +68,17 @@ func run(pass *analysis.Pass) (any, error) {
 		roots = append(roots, c.readFunctions(file)...)
 	}
 	for _, problem := range c.reachableProblems(roots...) {
-		pass.Report(problem)
+		c.report(problem)
 	}
+	c.warnOfIgnoredCancels()
 	for f, s := range c.declared {
 		if !f.Exported() || isFunctionCode(f.Signature()) {
 			continue
 		}
 		if problems := c.reachableProblems(s); len(problems) > 0 {
-			at := c.lineOf(problems[0].Pos)
-			pass.ExportObjectFact(f, &nondeterministic{c.module, fmt.Sprintf("%s:%d: %s", filepath.Base(at.file), at.line, problems[0].Message)})
+			first := problems[max(0, slices.IndexFunc(problems, func(p analysis.Diagnostic) bool { return !isAdvice(p) }))]
+			at := c.lineOf(first.Pos)
+			pass.ExportObjectFact(f, &nondeterministic{c.module, fmt.Sprintf("%s:%d: %s", filepath.Base(at.file), at.line, first.Message), first.Category})
 		}
 	}
 	return nil, nil
@@ -120,12 +123,15 @@ func (c *checker) summarize(body *ast.BlockStmt) *summary {
 		if c.ignored[c.lineOf(node.Pos())] {
 			return true
 		}
-		message := c.problemOf(node, stack)
+		message, category := c.problemOf(node, stack), ""
 		if name, ok := node.(*ast.Ident); ok && message == "" {
-			message = c.follow(s, name, stack)
+			message, category = c.follow(s, name, stack)
+		}
+		if message == "" {
+			message, category = c.adviceOf(node, stack), adviceCategory
 		}
 		if message != "" {
-			s.problems = append(s.problems, analysis.Diagnostic{Pos: node.Pos(), Message: message})
+			s.problems = append(s.problems, analysis.Diagnostic{Pos: node.Pos(), Category: category, Message: message})
 		}
 		return true
 	})
@@ -133,16 +139,16 @@ func (c *checker) summarize(body *ast.BlockStmt) *summary {
 }
 
 // follow adds a function of this package to s. For a function of another package, it returns the known problem or "".
-func (c *checker) follow(s *summary, name *ast.Ident, stack []ast.Node) string {
+func (c *checker) follow(s *summary, name *ast.Ident, stack []ast.Node) (message, category string) {
 	var fact nondeterministic
 	switch f, ok := c.TypesInfo.Uses[name].(*types.Func); {
 	case !ok, isStepBody(f.Signature(), name, stack):
 	case f.Pkg() == c.Pkg:
 		s.uses = append(s.uses, f.Origin())
 	case c.ImportObjectFact(f.Origin(), &fact) && fact.Module == c.module:
-		return fmt.Sprintf("%s.%s is not deterministic: %s", f.Pkg().Name(), f.Name(), fact.Message)
+		return fmt.Sprintf("%s.%s is not deterministic: %s", f.Pkg().Name(), f.Name(), fact.Message), fact.Category
 	}
-	return ""
+	return "", ""
 }
 
 // reachableProblems returns the problems of the given functions and of all functions that they use, each once.

@@ -72,7 +72,7 @@ func (c *checker) problemOfName(name string, stack []ast.Node) string {
 		return name + " returns another value in each replay of a durable function; use pawl.Random, pawl.UUID or a step"
 	case goroutines.MatchString(name):
 		return name + goroutineAdvice
-	case mapOrder.MatchString(name) && !c.flowsInto(ignoreOrder, mapOrder, stack):
+	case mapOrder.MatchString(name) && !c.flowsInto(ignoreOrder, mapOrder, stack) && c.sortOfResult(stack) == nil:
 		return name + mapOrderAdvice
 	}
 	return ""
@@ -116,8 +116,17 @@ func (c *checker) ignoresOrder(loop *ast.RangeStmt, parent ast.Node) bool {
 		basic, ok := c.TypesInfo.TypeOf(target).Underlying().(*types.Basic)
 		return ok && basic.Info()&types.IsInteger != 0
 	}
-	next := callAfter(loop, parent)
-	return next != nil && sorting.MatchString(c.calleeName(next)) && types.ExprString(next.Args[0]) == types.ExprString(target)
+	return c.sortAfter(assignment, loop, parent) != nil
+}
+
+// sortAfter returns the call after statement if it sorts the only target of assignment, and otherwise nil.
+func (c *checker) sortAfter(assignment, statement ast.Stmt, parent ast.Node) *ast.CallExpr {
+	fill, ok := assignment.(*ast.AssignStmt)
+	next := callAfter(statement, parent)
+	if !ok || len(fill.Lhs) != 1 || next == nil || !sorting.MatchString(c.calleeName(next)) || types.ExprString(next.Args[0]) != types.ExprString(fill.Lhs[0]) {
+		return nil
+	}
+	return next
 }
 
 // callAfter returns the next statement in a block if it is a call, and otherwise nil.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"os/exec"
 	"testing"
 
@@ -20,10 +21,12 @@ func TestOrderSurvivesACrash(t *testing.T) {
 	}
 }
 
-// pawlvet reports clocks, random numbers, goroutines and map order in function code.
+// pawlvet reports clocks, random numbers, goroutines and map order in function code, and warns of ignored cancellations.
 func TestFunctionsAreDeterministic(t *testing.T) {
 	vet := exec.CommandContext(t.Context(), "go", "run", "github.com/pawlhq/pawl/sdk/cmd/pawlvet", "-test=false", "./...")
 	if out, err := vet.CombinedOutput(); err != nil {
 		t.Errorf("pawlvet: %v\n%s", err, out)
+	} else if len(out) > 0 {
+		fmt.Printf("%s", out)
 	}
 }
