@@ -21,6 +21,7 @@ const (
 	happened    = apiv1.ResolveCallRequest_HAPPENED
 	notHappened = apiv1.ResolveCallRequest_NOT_HAPPENED
 	newWork     = apiv1.ResolveCallRequest_NEW_WORK
+	abandon     = apiv1.ResolveCallRequest_ABANDON
 
 	// maxFollowed bounds the repetitions of one piece of advice after the faults. A lost lease can require one.
 	maxFollowed = 3
@@ -44,6 +45,11 @@ func (o option) commandLine() string {
 		return "pawl execution retry " + o.Remedy.ExecutionId
 	}
 	return fmt.Sprintf("pawl execution resolve %s --call %s %s", o.Remedy.ExecutionId, o.Remedy.CallId, flagOf(o.action))
+}
+
+// awaitsCorrection reports whether the call is parked after the verdict that it had no effect.
+func (o option) awaitsCorrection() bool {
+	return strings.Contains(o.Text, "waits for corrected arguments")
 }
 
 // withoutValues converts a rendered command to the form of commandLine.

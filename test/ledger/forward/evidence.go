@@ -23,8 +23,16 @@ type evidence struct {
 	linkedAt time.Time
 	// answeredAt has the time at which the partner has answered each timed wait, also if the answer was refused.
 	answeredAt map[*node]time.Time
+	// finalCancels has the progress of each execution at its first final cancellation, by its id.
+	finalCancels map[string]progress
 	// tillCount is the final state of the scenario's entity.
 	tillCount int
+}
+
+// progress has the tasks of an execution and the number of the bank's requests at one time.
+type progress struct {
+	tasks    []*apiv1.Task
+	requests int
 }
 
 // command is an action of the operator. Its target is the id of a statement, or an idempotency key.

@@ -28,10 +28,11 @@ var (
 		"bank decline", "bank lose", "bank outage", "bank unbook", "resolve --result", "resolve --happened",
 		"resolve --new-work", "parked resume", "parked fail", "parked complete", "resolved refund", "resolved repeat", "given-up refund",
 		"bank read", "bank link", "answered callback", "answered signal", "timeout of a callback", "timeout of a signal",
-		"answer without a worker", "repeated advice", "command in a shell"}
+		"answer without a worker", "repeated advice", "command in a shell", "final cancel", "why prevented_calls", "caught cancellation"}
 	rare = slices.Concat(retries, harmless, decisions, []string{"TIMED_OUT", "failover", "worker kill", "method", "resume",
 		"bank bug", "bank throttle", "bank unusable", "bank refund", "automatic recovery", "parked after a day", "stalled code",
-		"resolve --error", "resolve --again", "resolve --not-happened", "resolved child", "replaced child", "late advice"})
+		"resolve --error", "resolve --again", "resolve --not-happened", "resolved child", "replaced child", "late advice",
+		"resolve --abandon", "verdict on a waiting step"})
 )
 
 // Config selects the programs under test.

@@ -113,7 +113,7 @@ func (g *generator) statement(depth int) *node {
 	case "catch":
 		block := g.statement(depth + 1)
 		block.Raise = is("pay", "child", "method")(block) && !g.oneIn(3)
-		return g.node(op, block)
+		return g.catch(block, depth == 0)
 	case "race":
 		return g.node(op, g.delegated(g.payment()))
 	case "child":
@@ -132,6 +132,14 @@ func (g *generator) statement(depth int) *node {
 	return g.payment()
 }
 
+// catch returns a catch statement. For even seeds, one in the root function also catches cancellations. A child's does
+// not, because the failure of its parent cancels it without a decision about that child.
+func (g *generator) catch(block *node, inRoot bool) *node {
+	n := g.node("catch", block)
+	n.Greedy = inRoot && g.seed%2 == 0
+	return n
+}
+
 // batch follows the manual's recipe: the funding and each item are keyed children, and the parent catches their errors.
 func (g *generator) batch() *node {
 	var items []*node
@@ -147,7 +155,7 @@ func (g *generator) batch() *node {
 			item = g.keyedChild(g.node("seq", g.statement(pick(g.Rand, maxDepth-1, maxDepth, maxDepth)), last))
 		}
 		item.Raise = g.oneIn(3)
-		items = append(items, g.node("catch", item))
+		items = append(items, g.catch(item, true))
 	}
 	return g.node("seq", g.keyedChild(g.step("book", fault{})), g.each(items...))
 }

@@ -20,8 +20,8 @@ const (
 	leaseTime = 20 * time.Second
 	// outageTime is the time without a worker. It exceeds timeLimit and waitTimeout.
 	outageTime = 12 * time.Hour
-	// recoveryTime exceeds the longest backoff, and dayTime the sum of all backoffs of a step.
-	recoveryTime, dayTime = 11 * time.Minute, 30 * time.Hour
+	// recoveryTime exceeds the longest backoff, and dayTime is the limit of the default retries.
+	recoveryTime, dayTime = 11 * time.Minute, 23 * time.Hour
 	// maxPasses bounds the passes in which the operators follow advice. Each pass resolves a call in every scenario.
 	maxPasses = 40
 	// One group in replicatedRatio has three nodes and a failover. The others save CPU time with one node. That node

@@ -16,7 +16,7 @@ import (
 var (
 	retries   = []string{"retry", "bulk retry", "conductor retry", "conductor-bulk retry"}
 	harmless  = []string{"retry-now", "conductor resetcallbacks", "decide", "pause", "bulk pause", "upgrade"}
-	decisions = []string{"cancel", "forced cancel", "bulk cancel", "terminate", "bulk terminate", "conductor terminate"}
+	decisions = []string{"cancel", "final cancel", "forced cancel", "bulk cancel", "terminate", "bulk terminate", "conductor terminate"}
 	forbidden = []string{"restart", "bulk restart", "conductor restart", "conductor-bulk restart", "rerun", "task rerun", "bulk rerun",
 		"conductor rerun", "compensate", "selective compensate", "skip", "jump", "new-input upgrade"}
 )
@@ -62,9 +62,14 @@ func (r *run) tryForbidden(ctx context.Context, x *execution) {
 }
 
 func (r *run) decide(ctx context.Context, name string, x *execution) {
-	if r.try(ctx, name, x) && !x.isRefund() { // Stopping a compensation only parks it.
-		_, action := splitCommand(name)
-		r.commands[command{action, x.block.function().ID}]++
+	if !r.try(ctx, name, x) || x.isRefund() { // Stopping a compensation only parks it.
+		return
+	}
+	_, action := splitCommand(name)
+	r.commands[command{action, x.block.function().ID}]++
+	// A method may defer its cancellation until it has finished.
+	if _, repeated := r.finalCancels[x.Id]; name == "final cancel" && !repeated && x.Entity == "" && r.read(ctx, x.Id) != nil {
+		r.finalCancels[x.Id] = progress{x.tasks, len(r.requests)}
 	}
 }
 
@@ -114,8 +119,8 @@ func (r *run) execute(ctx context.Context, name string, x *execution) (err error
 		_, err = r.api.Pause(ctx, &apiv1.PauseExecutionRequest{ExecutionId: x.Id})
 	case "resume":
 		_, err = r.api.Resume(ctx, &apiv1.ResumeExecutionRequest{ExecutionId: x.Id})
-	case "cancel", "forced cancel":
-		_, err = r.api.Cancel(ctx, &apiv1.CancelExecutionRequest{ExecutionId: x.Id, Force: name != "cancel"})
+	case "cancel", "final cancel", "forced cancel":
+		_, err = r.api.Cancel(ctx, &apiv1.CancelExecutionRequest{ExecutionId: x.Id, Final: name == "final cancel", Force: name == "forced cancel"})
 	case "terminate":
 		_, err = r.api.Terminate(ctx, &apiv1.TerminateExecutionRequest{ExecutionId: x.Id})
 	case "restart":
@@ -176,7 +181,13 @@ func (r *run) conductor(ctx context.Context, bulk bool, action, id string) error
 	return nil
 }
 
-// resolveLeased requires that a call cannot be resolved while its attempt is running.
+// abandonLeased ends the attempt of a request. The bank still executes the request, so the retry must have the same key.
+func (r *run) abandonLeased(ctx context.Context, q request) {
+	_, err := r.api.Resolve(ctx, &apiv1.ResolveCallRequest{ExecutionId: q.Execution, Call: q.Task, Action: abandon})
+	r.accepted("resolve "+flagOf(abandon), q.Task, err)
+}
+
+// resolveLeased requires that a call cannot get an outcome while its attempt is running.
 func (r *run) resolveLeased(ctx context.Context, q request) {
 	lease := func() uint64 {
 		if x := r.read(ctx, q.Execution); x != nil {

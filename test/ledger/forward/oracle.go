@@ -12,14 +12,6 @@ import (
 
 var violated = expected.Violated
 
-// explained is a violation with the feature of the scenario that has led to it. Expected failures refer to that feature.
-type explained struct {
-	error
-	feature string
-}
-
-func (e explained) Unwrap() error { return e.error }
-
 // check returns the first violation of a finished scenario. The bank reports duplicates as they occur.
 func (e *evidence) check() (err error) {
 	if x := last(e.executions, func(x *execution) bool { return x.Ended == nil }); x != nil {
@@ -32,7 +24,7 @@ func (e *evidence) check() (err error) {
 		err = cmp.Or(err, e.checkRefund(p), e.checkListing(p))
 	}
 	for _, x := range e.executions {
-		err = cmp.Or(err, e.checkEnd(x))
+		err = cmp.Or(err, e.checkFinalCancel(x), e.checkEnd(x))
 	}
 	methods := count(e.executions, func(x *execution) bool { return x.Entity != "" && x.completed() })
 	if err == nil && e.tillCount != methods {
@@ -162,19 +154,31 @@ func (e *evidence) leftNothing(x *execution) bool {
 	})
 }
 
-// checkReplaced requires a later execution for each of these children. It prefers to report a child without a read.
-func (e *evidence) checkReplaced(children ...*execution) (err error) {
+// checkReplaced requires a later execution for each of these children.
+func (e *evidence) checkReplaced(children ...*execution) error {
 	for _, old := range children {
-		if e.anyExecution(old.block.function(), func(x *execution) bool { return x != old && !x.Created.AsTime().Before(old.Created.AsTime()) }) {
-			continue
+		if !e.anyExecution(old.block.function(), func(x *execution) bool { return x != old && !x.Created.AsTime().Before(old.Created.AsTime()) }) {
+			return violated("missing work", "%s has left nothing, but the next batch has not replaced it", old.Id)
 		}
-		err = violated("missing work", "%s has left nothing, but the next batch has not replaced it", old.Id)
-		if !slices.ContainsFunc(old.tasks, func(t *apiv1.Task) bool { n := e.statementOf(t); return n != nil && n.Op == "read" }) {
-			return err
-		}
-		err = explained{err, "keyed child with a read"}
 	}
-	return err
+	return nil
+}
+
+// checkFinalCancel requires that an execution neither completes nor starts other work after its final cancellation.
+func (e *evidence) checkFinalCancel(x *execution) error {
+	before, canceled := e.finalCancels[x.Id]
+	if !canceled {
+		return nil
+	}
+	if x.completed() {
+		return violated("ignored decision", "%s has completed after a final cancellation", x.Id)
+	}
+	for _, q := range e.requests[before.requests:] {
+		if q.Execution == x.Id && !q.isRefund() && !slices.ContainsFunc(before.tasks, func(t *apiv1.Task) bool { return t.Ref == q.Ref }) {
+			return violated("ignored decision", "%s has started %s after a final cancellation", x.Id, q.Ref)
+		}
+	}
+	return nil
 }
 
 // checkHistory compares two successive observations of an execution.

@@ -2,7 +2,6 @@ package forward
 
 import (
 	"cmp"
-	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -67,6 +66,10 @@ func TestOracleReportsEachViolation(t *testing.T) {
 		{"failure", "end without a decision", func(o *order) { o.payments, o.x.Status = nil, apiv1.Execution_FAILED }},
 		{"delivered error", "end without a decision", func(o *order) { o.x.Output = `{"results": {"c1": -1, "w2": 1}}` }},
 		{"skipped rejection", "ignored decision", func(o *order) { o.nodes["w2"].Op = "reject" }},
+		{"success after a final cancel", "ignored decision", func(o *order) { o.finalCancels = map[string]progress{"root": {requests: 1}} }},
+		{"new call after a final cancel", "ignored decision", func(o *order) {
+			o.stop("cancel").send("unbook", "b").finalCancels = map[string]progress{"root": {}}
+		}},
 		{"invented receipt", "lost payment", func(o *order) { o.payments = nil }},
 		{"cancel without a refund", "lost refund", func(o *order) { o.stop("cancel") }},
 		{"skipped ticket", "lost message", func(o *order) { o.x.Output = `{"results": {"p0": 1, "w2": 2}}` }},
@@ -97,29 +100,25 @@ func TestOnlyATrueTimeoutAllowsARefund(t *testing.T) {
 		return when
 	}
 	for _, c := range []struct {
-		name, op, want, feature string
+		name, op, want          string
 		linked, answered, ended time.Duration
 	}{
-		{"no signal", "signal", "", "", none, none, waitTimeout},
-		{"late answer", "callback", "", "", minute, waitTimeout + minute, waitTimeout},
-		{"early timeout", "signal", "false timeout", "", none, none, minute},
-		{"signal in time", "signal", "false timeout", "", none, minute, waitTimeout},
-		{"answer in time", "callback", "false timeout", "", minute, minute, waitTimeout},
-		{"no URL", "callback", "false timeout", "late callback URL", none, none, waitTimeout},
-		{"late URL", "callback", "false timeout", "late callback URL", waitTimeout - minute, none, waitTimeout},
-		{"extended timeout", "callback", "", "", time.Hour, none, time.Hour + waitTimeout},
-		{"answer within an extended timeout", "callback", "false timeout", "", time.Hour, time.Hour + minute, time.Hour + waitTimeout},
+		{"no signal", "signal", "", none, none, waitTimeout},
+		{"late answer", "callback", "", minute, waitTimeout + minute, waitTimeout},
+		{"early timeout", "signal", "false timeout", none, none, minute},
+		{"signal in time", "signal", "false timeout", none, minute, waitTimeout},
+		{"answer in time", "callback", "false timeout", minute, minute, waitTimeout},
+		{"no URL", "callback", "false timeout", none, none, waitTimeout},
+		{"late URL", "callback", "false timeout", waitTimeout - minute, none, waitTimeout},
+		{"extended timeout", "callback", "", time.Hour, none, time.Hour + waitTimeout},
+		{"answer within an extended timeout", "callback", "false timeout", time.Hour, time.Hour + minute, time.Hour + waitTimeout},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			o := newOrder().send("unbook", "b")
 			o.nodes["w2"].Op, o.x.Status = c.op, apiv1.Execution_FAILED
 			o.linkedAt, o.answeredAt = at(c.linked), map[*node]time.Time{o.nodes["w2"]: at(c.answered)}
 			o.x.tasks = append(o.x.tasks, &apiv1.Task{Ref: c.op, Status: apiv1.Task_TIMED_OUT, Scheduled: timestamppb.New(start), Ended: timestamppb.New(at(c.ended))})
-			err := o.check()
-			wantRule(t, err, c.want)
-			if got, _ := errors.AsType[explained](err); got.feature != c.feature {
-				t.Errorf("got the feature %q, want %q", got.feature, c.feature)
-			}
+			wantRule(t, o.check(), c.want)
 		})
 	}
 }

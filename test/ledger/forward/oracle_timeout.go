@@ -46,7 +46,7 @@ func (e *evidence) falseTimeout(n *node, t *apiv1.Task) error {
 	case !answered.IsZero() && answered.Before(deadline):
 		return violated("false timeout", "%s was answered %s before its deadline", n.ID, deadline.Sub(answered))
 	case n.Op == "callback" && (e.linkedAt.IsZero() || ended.Sub(e.linkedAt) < minAnswerTime):
-		return explained{violated("false timeout", "%s has timed out before the partner had its URL for %s", n.ID, minAnswerTime), "late callback URL"}
+		return violated("false timeout", "%s has timed out before the partner had its URL for %s", n.ID, minAnswerTime)
 	case n.Op == "callback" && !answered.IsZero() && answered.Sub(e.linkedAt) < minAnswerTime:
 		return violated("false timeout", "%s was answered %s after the delivery of its URL", n.ID, answered.Sub(e.linkedAt))
 	}

@@ -12,14 +12,16 @@ const abandoned = -1
 
 // node is a statement of a program. An interpreter receives only its exported fields.
 type node struct {
-	Op    string  `json:"op"`
-	ID    string  `json:"id"`
-	Name  string  `json:"name,omitempty"`
-	Key   string  `json:"key,omitempty"`
-	Raise bool    `json:"raise,omitempty"`
-	Undo  bool    `json:"undo,omitempty"`
-	Limit int     `json:"limit,omitempty"`
-	Body  []*node `json:"body,omitempty"`
+	Op    string `json:"op"`
+	ID    string `json:"id"`
+	Name  string `json:"name,omitempty"`
+	Key   string `json:"key,omitempty"`
+	Raise bool   `json:"raise,omitempty"`
+	Undo  bool   `json:"undo,omitempty"`
+	// Greedy makes a catch statement catch a cancellation too.
+	Greedy bool    `json:"greedy,omitempty"`
+	Limit  int     `json:"limit,omitempty"`
+	Body   []*node `json:"body,omitempty"`
 	// A payment has either Cents, or the id of the read that returns its amount.
 	Cents int    `json:"cents,omitempty"`
 	Price string `json:"price,omitempty"`
@@ -98,7 +100,7 @@ func is(ops ...string) func(*node) bool {
 }
 
 func (n *node) format(depth int) string {
-	text := strings.Repeat("  ", depth) + encode(node{Op: n.Op, ID: n.ID, Name: n.Name, Key: n.Key, Raise: n.Raise, Undo: n.Undo, Limit: n.Limit, Price: n.Price})
+	text := strings.Repeat("  ", depth) + encode(node{Op: n.Op, ID: n.ID, Name: n.Name, Key: n.Key, Raise: n.Raise, Undo: n.Undo, Greedy: n.Greedy, Limit: n.Limit, Price: n.Price})
 	if isStep(n) {
 		text += fmt.Sprintf(" value %d, fault %v, refund %v", n.value, n.payFault, n.refundFault)
 	} else if isTimedWait(n) {

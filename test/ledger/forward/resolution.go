@@ -28,7 +28,7 @@ func (r *run) apply(ctx context.Context, o option) bool {
 // identify looks up the call of an operation. It returns false if the execution has moved on.
 func (r *run) identify(ctx context.Context, o option) (c resolution, ok bool) {
 	c = resolution{option: o, x: r.read(ctx, o.Remedy.ExecutionId), taskID: o.TaskId}
-	if c.x == nil || o.action == retry || o.action == happened || o.action == notHappened {
+	if c.x == nil || o.action == retry || o.action == happened || o.action == notHappened && o.Kind != "stalled" {
 		return c, c.x != nil
 	}
 	c.task, c.round = c.x.task(c.taskID), c.x.round()
@@ -39,6 +39,13 @@ func (r *run) identify(ctx context.Context, o option) (c resolution, ok bool) {
 // carryOut is like apply. It consults the ledger, but does not check that the call is still open.
 func (r *run) carryOut(ctx context.Context, c resolution) bool {
 	switch {
+	case c.action == retry && c.awaitsCorrection(): // The advice requires a fix, but the recorded arguments are right.
+		return false
+	case c.action == notHappened && c.task != nil:
+		return r.denyWaitingStep(ctx, c)
+	case c.action == abandon:
+		r.resolve(ctx, c, nil)
+		return true
 	case c.action == retry:
 		if r.resolve(ctx, c, nil) && c.Remedy.Call == "" {
 			r.covered["stalled code"] = true
@@ -73,19 +80,32 @@ func (c resolution) isRefund() bool { return c.task.Compensation || c.x.isRefund
 
 // isRepeat reports whether a call is parked because it may repeat a call of an earlier round.
 func (c resolution) isRepeat() bool {
-	return c.x.childOf(c.task) == "" && !slices.Contains(c.Remedy.Actions, again)
+	return c.x.childOf(c.task) == "" && c.Kind != "leased" && !slices.Contains(c.Remedy.Actions, again)
 }
 
 func (r *run) hasValidPayment(block *node) bool {
 	return block.find(func(n *node) bool { return r.validPayment(n.ID) != nil }) != nil
 }
 
-// recordOutcome answers whether a call that the code has left behind has had its effect.
+// denyWaitingStep records that a failing step has had no effect so far. The step then waits for the action again.
+// The verdict may be false after the next attempt, so the operator does not plan to repeat it.
+func (r *run) denyWaitingStep(ctx context.Context, c resolution) bool {
+	if r.recovered || r.paymentWithKey(c.Remedy.IdempotencyKey) != nil || c.statement.Op == "link" && r.url != "" {
+		return false
+	}
+	if r.submit(ctx, c, nil) {
+		r.covered["verdict on a waiting step"] = true
+	}
+	return true
+}
+
+// recordOutcome answers whether a call that the code has left behind has had its effect. It skips the reason
+// blocking_step, because every completed step that is not read-only has had an effect.
 func (r *run) recordOutcome(ctx context.Context, c resolution) bool {
 	call := last(c.x.UncertainCalls, func(u *apiv1.UncertainCall) bool {
 		return u.Kind == apiv1.UncertainCall_UNKNOWN_OUTCOME && (u.TaskId == c.Remedy.Call || u.Ref == c.Remedy.Call && c.x.task(u.TaskId) != nil)
 	})
-	if call == nil {
+	if call == nil || c.Kind == "blocking_step" {
 		return false
 	}
 	c.taskID = call.TaskId

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -56,7 +55,8 @@ type run struct {
 }
 
 func newRun(n *namespace, order string, s scenario) *run {
-	return &run{namespace: n, api: n.client.Executions(), order: order, evidence: evidence{scenario: s, commands: map[command]int{}, answeredAt: map[*node]time.Time{}},
+	e := evidence{scenario: s, commands: map[command]int{}, answeredAt: map[*node]time.Time{}, finalCancels: map[string]progress{}}
+	return &run{namespace: n, api: n.client.Executions(), order: order, evidence: e,
 		random: rand.New(rand.NewPCG(s.seed, 'o')), attended: s.operator != absent, followed: map[string]int{}, covered: map[string]bool{}}
 }
 
@@ -116,6 +116,9 @@ func (r *run) serve(ctx context.Context, q request, held bool) response {
 	}
 	if r.held = r.held || held; !held && r.attended && !r.recovered && r.oneIn(8) {
 		r.resolveLeased(ctx, q)
+		if r.oneIn(4) {
+			r.abandonLeased(ctx, q)
+		}
 		r.operate(ctx, q.Execution)
 	}
 	reply, err := r.answer(q, r.nodes[q.Item])
@@ -194,12 +197,16 @@ func (r *run) finish(ctx context.Context) {
 		if r.read(ctx, x.Id); !x.completed() {
 			reasons := r.explain(ctx, x.Id)
 			r.logf("why %s: %v", x.Id, reasons)
+			for _, w := range reasons {
+				r.covered["why "+w.Kind] = true
+			}
 			_, err := r.advised(reasons)
 			r.fail(err)
 			x.listsEffects = x.FailedCompensations > 0 ||
 				slices.ContainsFunc(reasons, func(w *apiv1.WaitReason) bool { return w.Kind == "remaining_effects" || w.Kind == "unknown_outcome" })
 		}
 		r.covered[x.Status.String()] = true
+		r.covered["caught cancellation"] = r.covered["caught cancellation"] || x.CaughtCancellations > 0
 	}
 	state, err := till.State(ctx, r.namespace.client, r.order)
 	r.fail(err)
@@ -243,11 +250,7 @@ func (r *run) logf(format string, args ...any) {
 }
 
 func (r *run) outcome() expected.Outcome {
-	o := expected.Outcome{Script: r.script, Seed: r.seed, Err: r.err, Report: r.report()}
-	if e, ok := errors.AsType[explained](r.err); ok {
-		o.Features = []string{e.feature}
-	}
-	return o
+	return expected.Outcome{Script: r.script, Seed: r.seed, Err: r.err, Report: r.report()}
 }
 
 func (r *run) report() string {

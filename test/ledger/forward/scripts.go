@@ -40,9 +40,23 @@ var scripts = map[string]func(*generator) *node{
 	"outage-outlasts-answered-waits": func(g *generator) *node {
 		return g.node("seq", g.step("book", fault{}), g.each(g.timedWait("signal", killTick), g.timedWait("callback", killTick, g.link(fault{}))))
 	},
+	"cancel-is-caught":           caughtCancel("cancel"),
+	"final-cancel-is-caught":     caughtCancel("final cancel"),
 	"parked-refund-is-resumed":   parkedRefund(again),
 	"parked-refund-is-completed": parkedRefund(giveResult),
 	"parked-refund-is-given-up":  parkedRefund(giveError),
+}
+
+// caughtCancel returns a case that catches the cancellation of a failing payment, and then pays for another item.
+func caughtCancel(name string) func(*generator) *node {
+	return func(g *generator) *node {
+		g.routine = func(r *run, ctx context.Context) {
+			if !r.did("cancel", r.root.ID) && len(r.payments) == 2 {
+				r.decide(ctx, name, r.executions[0])
+			}
+		}
+		return g.node("seq", g.step("book", fault{}), g.catch(g.step("pay", fault{"lose", lasting}), true), g.step("pay", fault{}))
+	}
 }
 
 // parkedRefund returns a case whose operator applies one action to a parked refund.

@@ -23,12 +23,19 @@ type edit struct {
 }
 
 var (
-	addGuard    = edit{"since", regexp.MustCompile(`(?i)\bguard [\w ]+ with (?:pawl\.)?since`), withGuard}
+	addGuard    = edit{"since", regexp.MustCompile(`(?i)\bguard [\w ]+ with (?:pawl\.)?since|with a (?:pawl\.)?since guard`), withGuard}
 	addWas      = edit{"was", regexp.MustCompile(`(?i)\bwas[=(:][ \[]*["'](\w+)["']`), withWas}
 	dropRemoved = edit{"dropped", regexp.MustCompile(`(?i)\bdropped[=(:][ \[]*["'](\w+)["']`), withDropped}
 	// dropReplaced matches only unconditional advice. A condition such as "if both calls should run" is false of a replaced payment.
 	dropReplaced = edit{"dropped", regexp.MustCompile(dropRemoved.wording.String() + `[\])} ]*to the function(?m:$|[.;]| \()`), withDropped}
-	declareBoth  = edit{"both fields", regexp.MustCompile(`(?i)declares? both`), func(p pair, _ release, _ string) []release {
+	// guardRollback applies only to the old release, so that the new one must continue with dropped.
+	guardRollback = edit{"since", addGuard.wording, func(p pair, r release, _ string) []release {
+		if r.Version != oldCode {
+			return nil
+		}
+		return []release{p.release(revertedCode)}
+	}}
+	declareBoth = edit{"both fields", regexp.MustCompile(`(?i)declares? both`), func(p pair, _ release, _ string) []release {
 		return []release{p.release(compatibleCode)}
 	}}
 	deployNewer = edit{"newer code", regexp.MustCompile(`newer code`), func(p pair, _ release, _ string) []release {

@@ -10,6 +10,7 @@ func TestOperatorMakesTheFirstAdvisedEditThatIsTrue(t *testing.T) {
 		{"replace-step", `add Was("charge") to the renamed step, or Dropped("charge") to the function`, "shop/new-dropped-charge"},
 		{"replace-step", `add { dropped: ['charge'] } to the function; otherwise guard the change with pawl.since`, "shop/new-dropped-charge"},
 		{"replace-step", `guard the change with Since, or add Dropped("charge") to the function`, "shop/guarded"},
+		{"replace-step", `add was="charge" to it; otherwise keep the call of charge for open executions with a pawl.since guard`, "shop/guarded"},
 		{"replace-step", `add dropped=["charge"] to the function if both should take effect`, ""},
 		{"rename-result", "declare both fields and use the old one if it is set, or roll back", "shop/compatible"},
 		{"rename-result", "It continues by itself once the cause is fixed.", ""},

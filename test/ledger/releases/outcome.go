@@ -59,8 +59,6 @@ func (o *operator) features(x *order) (list []string) {
 		add("recorded call without a new optional field", !o.usesBuilds() && strings.Contains(x.needlessStall, "other arguments"))
 	case "require-signal-field":
 		add("signal without a newly required field", o.mayRunNewCode(x) && x.shipped && paidOnly(x.price()))
-	case "replace-step":
-		add("replaced step that was dropped as advised", !o.guarded && o.hasDropped() && len(charges) == 2)
 	case "move-step":
 		add("payment through a moved step", x.before < charging && o.mayRunNewCode(x) && x.effects("refund") == nil)
 	}
@@ -71,15 +69,6 @@ func (o *operator) features(x *order) (list []string) {
 
 // mayRunNewCode reports whether an order is not pinned to the old build.
 func (o *operator) mayRunNewCode(x *order) bool { return o.rollout != pinned || x.before == absent }
-
-func (o *operator) hasDropped() bool {
-	for _, r := range o.deployed {
-		if r.Dropped != nil {
-			return true
-		}
-	}
-	return false
-}
 
 func (o *operator) cover(name string, occurred bool) {
 	if occurred {

@@ -64,7 +64,7 @@ type pair struct {
 var pairs = [...]pair{
 	{change: "rename-input", breaksSenders: true, edits: []edit{declareBoth}},
 	{change: "rename-result", edits: []edit{declareBoth, restore}},
-	{change: "remove-step", edits: []edit{dropRemoved}},
+	{change: "remove-step", edits: []edit{dropRemoved, guardRollback}},
 	{change: "add-argument", guarded: true, harmless: true, edits: []edit{deployNewer}},
 	{change: "add-fields", harmless: true},
 	{change: "fix-remote-step", service: billing, hasBilling: true, fix: newCode},

@@ -57,7 +57,7 @@ def link(order: str, item: str, handle: pawl.Callback) -> Json:
     return call_bank("link", order=order, item=item, url=handle.url())
 
 
-READ = bank_step("read", strict=False)
+READ = bank_step("read", read_only=True)
 REFUND = bank_step("refund")
 STEPS = {
     "pay": bank_step("pay"),
@@ -143,6 +143,10 @@ class Scope:
                 try:
                     self.results[node["id"]] = await self.eval(body[0])
                 except pawl.StepFailed:
+                    self.results[node["id"]] = ABANDONED
+                except pawl.Canceled:
+                    if not node.get("greedy"):
+                        raise
                     self.results[node["id"]] = ABANDONED
             case "race":
                 winner = self.api.race(partial(branch, body[0]), partial(self.api.sleep, RACE_SECONDS))

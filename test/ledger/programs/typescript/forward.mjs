@@ -7,7 +7,7 @@ import * as pawl from '../../../../sdk/typescript/dist/esm/index.js'
 
 /**
  * @typedef {{ op: string, id: string, name?: string, key?: string, raise?: boolean, undo?: boolean, limit?: number,
- *   cents?: number, price?: string, body?: Statement[] }} Statement
+ *   greedy?: boolean, cents?: number, price?: string, body?: Statement[] }} Statement
  * @typedef {{ order: string, program: Statement, results: Record<string, number>, attempt: number }} Input
  * @typedef {Input & { broken: string, unclear: boolean }} Scope
  */
@@ -40,7 +40,7 @@ async function callBank(step, transfer) {
 const bankStep = (step, options = {}) => pawl.step(step, options, (transfer) => callBank(step, transfer))
 
 const refund = bankStep('refund')
-const read = bankStep('read', { strict: false })
+const read = bankStep('read', { readOnly: true })
 const link = pawl.step('link', async ({ handle, ...to }) =>
   callBank('link', { ...to, url: await pawl.callbackUrl(handle) }),
 )
@@ -71,7 +71,7 @@ async function evaluate(scope, node) {
       return pawl.each(node.body, (item) => evaluate(scope, item), { limit: node.limit })
     case 'catch':
       results[node.id] = await block().catch((error) => {
-        if (error instanceof pawl.StepFailed) return abandoned
+        if (error instanceof pawl.StepFailed || (node.greedy && error instanceof pawl.Canceled)) return abandoned
         throw error
       })
       return

@@ -23,7 +23,7 @@ const (
 
 type node struct {
 	Op, ID, Name, Key, Price string
-	Raise, Undo              bool
+	Raise, Undo, Greedy      bool
 	Limit, Cents             int
 	Body                     []*node
 }
@@ -75,7 +75,7 @@ func (s *scope) eval(n *node) (err error) {
 		_, err = pawl.Each(s.c, n.Body, n.Limit, func(_ *pawl.Context, item *node) (int, error) { return finished, s.eval(item) })
 	case "catch":
 		s.Results[n.ID] = finished
-		if err = s.eval(n.Body[0]); errors.Is(err, pawl.ErrStepFailed) {
+		if err = s.eval(n.Body[0]); errors.Is(err, pawl.ErrStepFailed) || n.Greedy && errors.Is(err, pawl.ErrCanceled) {
 			s.Results[n.ID], err = abandoned, nil
 		}
 	case "race":

@@ -44,7 +44,7 @@ var (
 		"wire": bankStep("wire", pawl.Retries(1), pawl.CompensatedBy(bankStep("unwire", pawl.Retries(1)))),
 		"once": bankStep("once", pawl.Retries(0)),
 	}
-	read      = bankStep("read", pawl.NotStrict())
+	read      = bankStep("read", pawl.ReadOnly())
 	link      = pawl.NewStep("link", sendLink)
 	inline    = pawl.NewInlineStep[receipt]("inline", pawl.Retries(1))
 	functions = map[string]*pawl.Function[input, output]{}

@@ -118,8 +118,8 @@ func (p *program) purchase() block {
 	switch {
 	case p.Change == "add-step" && p.Version != "old":
 		return sequence(p.branch(sequence(), p.effect("reserve")), charge)
-	case p.is("remove-step", "old"):
-		return sequence(p.effect("reserve"), charge)
+	case p.Change == "remove-step" && p.Version != "new":
+		return p.branch(sequence(p.effect("reserve"), charge), charge)
 	case p.Change == "fix-remote-step":
 		return sequence(call(pawl.RemoteStep[payment, int]("authorize")), charge)
 	case p.Change == "reorder-steps":

@@ -83,8 +83,8 @@ class Program:
         match self.change:
             case "add-step" if self.version != "old":
                 return sequence(self.branch(sequence(), self.effect("reserve")), charge)
-            case "remove-step" if self.version == "old":
-                return sequence(self.effect("reserve"), charge)
+            case "remove-step" if self.version != "new":
+                return self.branch(sequence(self.effect("reserve"), charge), charge)
             case "fix-remote-step":
                 authorize = pawl.remote_step("authorize", int)
                 return sequence(lambda payment: authorize(request=payment), charge)

@@ -88,7 +88,10 @@ export class Program {
       const reserve = this.effect('reserve')
       return this.branch(sequence(charge, reserve), sequence(reserve, charge))
     }
-    return this.variant === 'remove-step old' ? sequence(this.effect('reserve'), charge) : charge
+    if (change === 'remove-step' && version !== 'new') {
+      return this.branch(sequence(this.effect('reserve'), charge), charge)
+    }
+    return charge
   }
 
   /** @returns {Block} */
