@@ -51,30 +51,71 @@ func ArgumentHistory(s *state.State, e *state.Execution, f *state.Fragment, step
 	if len(h.Changes) == 0 || len(h.Changes) == 1 && !always {
 		return ""
 	}
-	members := []byte(`,"defaults":{`)
-	for _, d := range h.Defaults {
-		members = append(append(append(expr.AppendString(members, d.Path), ':'), d.Value...), ',')
-	}
-	if members = closeList(members, '}'); f.Call.Options().Forward.AcceptsLoss {
-		members = append(members, `,"acceptsLoss":true`...)
-	}
 	stored := s.TaskAt(e, f.ID.Serial).Scheduled
 	if source, ok := s.Tasks.Get(types.TaskID{Exec: e.ID, Serial: f.Call.Undoes}); ok {
 		stored = source.Scheduled
 	} else if f.Call.Compensation {
 		stored = e.Created
 	}
-	return encodeHistory(h, stored, string(members))
+	return encodeHistory(h, stored, inputMembers(h, f.Call.Options().Forward.AcceptsLoss))
+}
+
+// inputMembers returns the members that only the history of an input has, each after a comma.
+func inputMembers(h state.FieldHistory, acceptsLoss bool) string {
+	members := []byte(`,"defaults":{`)
+	for _, d := range h.Defaults {
+		members = append(append(append(expr.AppendString(members, d.Path), ':'), d.Value...), ',')
+	}
+	if members = closeList(members, '}'); acceptsLoss {
+		members = append(members, `,"acceptsLoss":true`...)
+	}
+	return string(members)
+}
+
+// WithoutRetiredFields returns the arguments of the call c without the fields that no deployed code declares any more, if
+// they hold their defaults or an operator has accepted their loss. After a rollback, the older code then matches the record.
+func WithoutRetiredFields(s *state.State, c *state.CallInfo, input []byte) []byte {
+	h, _ := s.FieldHistories.Get(InputSiteOf(s, c))
+	if len(h.Changes) < 2 {
+		return input
+	}
+	var known, current []string
+	for _, change := range h.Changes {
+		known = append(known, change.Added...)
+	}
+	for _, x := range h.Current {
+		if x.Declaration == "" { // That code may read any field.
+			return input
+		}
+		paths, _ := fields.Flatten(x.Declaration)
+		current = append(current, paths...)
+	}
+	slices.Sort(known)
+	var retired []fields.Default
+	for _, path := range slices.Compact(known) {
+		i := slices.IndexFunc(h.Defaults, func(d fields.Default) bool { return d.Path == path })
+		switch {
+		case slices.Contains(current, path):
+		case c.Options().Forward.AcceptsLoss:
+			retired = append(retired, fields.Default{Path: path})
+		case i >= 0:
+			retired = append(retired, h.Defaults[i])
+		}
+	}
+	if len(retired) == 0 {
+		return input
+	}
+	return fields.WithoutDefaults(input, known, retired)
 }
 
 // inputHistory returns the history for the input of a forward-only function.
 func inputHistory(s *state.State, e *state.Execution, always bool) string {
 	p := s.PlanOf(e)
 	h, _ := s.FieldHistories.Get(state.PayloadSite{Role: state.FunctionInput, Name: p.Name, Version: p.Version})
-	if len(h.Changes) == 0 || !always && !hasRemoval(h) {
+	if len(h.Changes) == 0 || len(h.Changes) == 1 && !always {
 		return ""
 	}
-	return encodeHistory(h, e.Created, "")
+	return encodeHistory(h, e.Created, inputMembers(h, e.Function.Forward != nil && e.Function.Forward.AcceptsLoss))
 }
 
 func hasRemoval(h state.FieldHistory) bool {

@@ -18,7 +18,7 @@ import (
 type Remedy struct {
 	Definition string
 	// CallID identifies the call for command.ResolveCall, because a later round may reuse its reference name. It is zero
-	// for the function's own code.
+	// for the function's own code, unless that has Actions.
 	CallID types.TaskID
 	// Call is the reference name of a stalled call, and the id of any other. Name is its step or child.
 	Call, Name string
@@ -64,6 +64,9 @@ func (x *Explainer) remedyOf(e *state.Execution, t *state.Task) *Remedy {
 	m := &Remedy{Definition: x.S.PlanOf(e).Name, Name: def.FunctionRef, Retry: function.NeedsPerson(x.S, e, t) == ""}
 	if object := function.TaskError(x.S, t); string(object) != state.EmptyObject {
 		m.Error = render.Masked(x.S, e, object)
+	}
+	if function.HasDeclinedInput(x.S, e, t) {
+		m.CallID, m.Actions = t.ID, []command.Resolution{command.ResolveAgain}
 	}
 	if e.IsCall(t) {
 		c := flow.UncertainCall(x.S, t, state.UnknownOutcome)

@@ -34,7 +34,7 @@ func (x *Explainer) stallDetails(e *state.Execution, t *state.Task, m *Remedy) (
 	switch {
 	case function.IsOverdueWait(x.S, e, t):
 		return advice.Join(text, x.buildOfFix(e), overdueAdvice(e, m))
-	case x.S.OptionsOfTask(e, t).Forward.Declined && m.Retry:
+	case x.S.OptionsOfTask(e, t).Forward.Declined && m.Retry, function.HasDeclinedInput(x.S, e, t):
 		return advice.Join(text, x.buildOfFix(e), declinedAdvice(m))
 	case function.AwaitsCorrection(x.S, t):
 		return advice.Join(text, x.buildOfFix(e), "It has had no effect, so the code may call it with other arguments. Deploy that code with a current SDK, and run ",

@@ -66,9 +66,9 @@ func overdueAdvice(e *state.Execution, m *Remedy) advice.Text {
 		m.offer("the wait should time out", command.ResolveError), " The function then fails and compensates.")
 }
 
-// declinedAdvice explains a step whose workers are older than its arguments.
+// declinedAdvice explains a step or a function whose workers are older than its arguments.
 func declinedAdvice(m *Remedy) advice.Text {
-	text := advice.Join("The step has not run on this worker, which would drop an argument. It continues by itself on a worker with the newer code.")
+	text := advice.Join("It has not run on this worker, which would drop an argument. It continues by itself on a worker with the newer code.")
 	if slices.Contains(m.Actions, command.ResolveAgain) {
 		text = advice.Join(text, m.offer("it should run without that argument", command.ResolveAgain))
 	}

@@ -47,7 +47,7 @@ func isField(key string) bool { return strings.HasPrefix(key, "!") || strings.Ha
 func canonical(value []byte) []byte { return expr.CanonicalNumbers(expr.AppendAlike(nil, value)) }
 
 // WithoutDefaults returns a payload without the members that hold one of the defaults. known has the sorted paths of all
-// fields. Any other member is a wrapper or the key of a map, so it does not extend the path.
+// fields. Any other member is a wrapper or the key of a map, so it does not extend the path. An empty default matches any value.
 func WithoutDefaults(payload []byte, known []string, defaults []Default) []byte {
 	var strip func(out, value []byte, prefix string, depth int) []byte
 	strip = func(out, value []byte, prefix string, depth int) []byte {
@@ -66,7 +66,7 @@ func WithoutDefaults(payload []byte, known []string, defaults []Default) []byte 
 				if _, isKnown := slices.BinarySearch(known, path); isKnown {
 					below = path + "."
 				}
-				if !slices.ContainsFunc(defaults, func(d Default) bool { return d.Path == path && d.Value == string(canonical(member)) }) {
+				if !slices.ContainsFunc(defaults, func(d Default) bool { return d.Path == path && (d.Value == "" || d.Value == string(canonical(member))) }) {
 					out = append(strip(append(expr.AppendString(out, name), ':'), member, below, depth+1), ',')
 				}
 			}

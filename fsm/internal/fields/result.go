@@ -2,6 +2,7 @@ package fields
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/pawlhq/pawl/fsm/expr"
 	"github.com/pawlhq/pawl/fsm/query"
@@ -69,12 +70,32 @@ func check(value, node []byte, prefix string, depth int) (worst Fit) {
 		switch {
 		case !isField(key) || slices.Contains(held, query.Fold(key[1:])):
 		case unknown != "":
-			note(Fit{"the code does not know the field " + prefix + unknown + ", and " + prefix + key[1:] + " is missing", key[0] == '!' || len(held) == 0})
+			note(Fit{"the code does not know the field " + prefix + unknown + ", and " + prefix + key[1:] + " is missing",
+				key[0] == '!' || len(held) == 0 || isMisspelling(unknown, key[1:])})
 		case key[0] == '!':
 			note(Fit{Problem: "the field " + prefix + key[1:] + " is missing"})
 		}
 	}
 	return worst
+}
+
+// isMisspelling reports whether two names differ only in underscores, or in one missing letter or one swap of letters.
+func isMisspelling(a, b string) bool {
+	a, b = strings.ReplaceAll(query.Fold(a), "_", ""), strings.ReplaceAll(query.Fold(b), "_", "")
+	if len(a) > len(b) {
+		a, b = b, a
+	}
+	i := 0
+	for i < len(a) && a[i] == b[i] {
+		i++
+	}
+	switch {
+	case len(b) < 4 || i == len(b):
+		return a == b
+	case len(a) < len(b):
+		return a[i:] == b[i+1:] && b[i] > '9' // A digit makes another name, as in line2.
+	}
+	return i+1 < len(a) && a[i] == b[i+1] && a[i+1] == b[i] && a[i+2:] == b[i+2:]
 }
 
 // isOpen reports whether the code can also read undeclared fields.

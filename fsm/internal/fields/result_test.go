@@ -39,3 +39,11 @@ func TestWithoutDefaultsLooksThroughListsMapsAndWrappers(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+func TestMisspelledOptionalFieldIsMisread(t *testing.T) {
+	for name, want := range map[string]bool{"cent": true, "cnets": true, "centss": true, "cen_ts": true, "cents2": false, "costs": false, "fee": false} {
+		if got := CheckResult([]byte(`{"ref":"x","`+name+`":5}`), `{"!ref":"str","?cents":"int"}`); got.Misread != want || got.Problem == "" {
+			t.Errorf("%s: got %+v, want a problem with misread = %t", name, got, want)
+		}
+	}
+}

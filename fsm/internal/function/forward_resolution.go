@@ -151,6 +151,8 @@ func ResolveCall(s *state.State, c *command.ResolveCall) (command.Result, *comma
 		return command.Result{}, rej
 	case t == nil:
 		recordEarlierVerdict(s, s.Executions.Mut(s.Changing(e)), c.Serial, c.Action)
+	case e.IsFunctionTask(t):
+		acceptLossOfInput(s, e)
 	case e.Over(t) && c.Action == command.ResolveResult:
 		rej = replaceResult(s, e, t, state.RawData(c.Result))
 	case e.Over(t):
@@ -185,6 +187,9 @@ func callToResolve(s *state.State, c *command.ResolveCall) (*state.Execution, *s
 	t, ok := s.Tasks.Get(id)
 	if c.Ref != "" {
 		t, ok = s.LatestOf(e, c.Ref)
+	}
+	if fn, _ := s.FunctionTask(e); ok && e.IsFunctionTask(t) && HasDeclinedInput(s, e, fn) {
+		return e, fn, refuseResolution(e, fn.Ref, c.Action, []command.Resolution{command.ResolveAgain}, "it is the function itself")
 	}
 	if !ok || !e.IsCall(t) {
 		return nil, nil, command.BadField("call", "execution ", e.ID.String(), " has no call ", command.Quote(cmp.Or(c.Ref, id.String()))).

@@ -25,6 +25,8 @@ type ForwardRound struct {
 	EarlierErrors []uint32
 	// HasTimedCallback means that a callback has a relative timeout, so new steps are searched for its handle.
 	HasTimedCallback bool
+	// AcceptsLoss means that an operator lets code run that would drop a field of this round's input.
+	AcceptsLoss bool
 }
 
 func (x *ForwardRound) fields(f *store.Codec) {
@@ -37,6 +39,7 @@ func (x *ForwardRound) fields(f *store.Codec) {
 	store.Each(f, 7, &x.UnreadableWaits, store.Num)
 	store.Each(f, 8, &x.EarlierErrors, store.Num)
 	f.Flag(9, &x.HasTimedCallback)
+	f.Flag(10, &x.AcceptsLoss)
 }
 
 // EarlierCall is a call of an earlier round whose outcome the code has not learned. Call.Outcome is the operator's

@@ -321,6 +321,47 @@ def test_outdated_worker_declines_a_new_parameter(client: pawl.Client, name: str
     assert [task.attempt for task in continued.tasks() if task.ref == old.name] == [1]
 
 
+def test_rollback_of_a_whole_program_keeps_a_new_input_field(client: pawl.Client, name: str) -> None:
+    @pawl.step(name=f"{name}_bill")
+    def old_bill(total: int) -> int:
+        return total
+
+    @pawl.step(name=old_bill.name)
+    def new_bill(total: int, note: str = "") -> int:
+        return total
+
+    @pawl.durable(name=name)
+    def old(total: int) -> int:
+        billed = old_bill(total)
+        pawl.wait_for("go")
+        return billed
+
+    @pawl.durable(name=name)
+    def new(total: int, coupon: int = 0) -> int:
+        billed = new_bill(total, "")
+        pawl.wait_for("go")
+        return billed - coupon
+
+    with deployed(client, old, old_bill):
+        pass
+    with deployed(client, new, new_bill):
+        plain, accepted, continued = (client.start(new, 500, coupon) for coupon in (0, 100, 100))
+        for execution in plain, accepted, continued:
+            until_call(execution, "go")
+    with deployed(client, old, old_bill):
+        for execution in plain, accepted, continued:
+            execution.signal("go")
+        assert plain.result(timeout=DEADLINE) == 500
+        for execution in accepted, continued:
+            until_stall(execution, "newer code has written the argument coupon")
+        (stall,) = (reason for reason in accepted.why() if reason.remedy)
+        resolve(accepted, stall.remedy.call_id, again=True)
+        assert accepted.result(timeout=DEADLINE) == 500
+    with deployed(client, new, new_bill):
+        retry(continued)
+        assert continued.result(timeout=DEADLINE) == 400
+
+
 def test_outdated_worker_removes_a_nested_default_and_keeps_other_values() -> None:
     class Line(BaseModel):
         price: Decimal
@@ -333,6 +374,18 @@ def test_outdated_worker_removes_a_nested_default_and_keeps_other_values() -> No
     assert step_input(signature, line % ',"gift":false', history) == line % ""
     with pytest.raises(OutdatedWorker, match=r"lines\.gift"):
         step_input(signature, line % ',"gift":0', history)
+
+
+@pytest.mark.parametrize("by_name", [False, True])
+def test_new_alias_is_a_rename_unless_the_name_is_still_read(by_name: bool) -> None:
+    class Line(BaseModel, alias_generator=str.upper, populate_by_name=by_name):
+        off: int = 0
+
+    def bill(lines: list[Line]) -> None: ...
+
+    history = json.dumps({"earlier": 1, "changes": [{"add": ["lines", "lines.off"]}]})
+    with contextlib.nullcontext() if by_name else pytest.raises(pawl.PayloadError, match=r"lines\.off"):
+        step_input(Signature(bill, "f"), '{"lines":[{"off":100}]}', history)
 
 
 def test_object_that_accepts_any_field_drops_nothing() -> None:

@@ -107,18 +107,28 @@ class _Describer:
         for field in member.fields:
             keys, child = dict.fromkeys((*field.input_keys, field.output_key)), self.describe(field.shape, depth - 1)
             prefix = "!" if len(keys) == 1 and _is_required(member, field) else "?"
-            node |= {prefix + key: child for key in keys}
+            node |= {prefix + key: child for key in keys if key != field.name or _is_read_by_name(member, field)}
         return node
+
+
+def _config_of(member: Member) -> Any:
+    return getattr(member.cls, "model_config", None) or getattr(member.cls, "__pydantic_config__", None) or {}
+
+
+def _is_read_by_name(member: Member, field: Field) -> bool:
+    """Reports whether a member with the field's own name sets it. An alias usually hides that name."""
+    config = _config_of(member)
+    by_name = config.get("populate_by_name") or config.get("validate_by_name")
+    return bool(by_name) or field.name in (field.output_key, *field.input_keys[:-1])
 
 
 def _other_fields(member: Member) -> str:
     """Returns _ANY if a validator may convert undeclared fields, _EXTRA if the code can only read them, or ""."""
-    config = getattr(member.cls, "model_config", None) or getattr(member.cls, "__pydantic_config__", None) or {}
     decorators = getattr(member.cls, "__pydantic_decorators__", None)
     validators = (v for kind in ("model_validators", "root_validators") for v in getattr(decorators, kind, {}).values())
     if any(validator.info.mode != "after" for validator in validators):
         return _ANY
-    return _EXTRA if config.get("extra") == "allow" else ""
+    return _EXTRA if _config_of(member).get("extra") == "allow" else ""
 
 
 def _is_required(member: Member, field: Field) -> bool:

@@ -78,6 +78,13 @@ class _Comparison:
         """Describes the renamed fields, or returns the empty string."""
         return f"{describe_rename(self._unknown, self._missing)}; {RENAME_ADVICE}" if self._unknown else ""
 
+    def loss(self) -> str:
+        """Describes the fields of later code that the reader must not drop, or returns the empty string."""
+        if not self.newer or self._history.accepts_loss:
+            return ""
+        names = list_names(self.newer)
+        return f"newer code has written the argument {names}, which this worker would drop; deploy the newer code"
+
     def _visit(self, data: Any, declared: Any, prefix: str) -> None:
         if isinstance(declared, list) and isinstance(data, dict | list):
             items: Iterable[Any] = data.values() if isinstance(data, dict) else data
@@ -129,8 +136,11 @@ def input_problem(signature: Signature, text: str, origins: str, forward_only: b
     encoded = history_in(origins) if forward_only else ""
     if encoded and (history := parse_history(encoded, signature.input, True)).may_apply_to(text):
         members = {name: value for name, value in split_object(text).items() if name not in METADATA_NAMES}
-        if problem := renamed_fields(signature.input.parse(join_object(members), strict=True), history):
+        found = _Comparison(signature.input.parse(join_object(members), strict=True), history)
+        if problem := found.rename():
             return f"the input was written for other code: {problem}"
+        if problem := found.loss():
+            return problem
     return origins_problem(signature, text, origins, forward_only, finds_renames=not encoded)
 
 
@@ -143,9 +153,6 @@ def step_input(signature: Signature, text: str, encoded_history: str) -> str:
     found = _Comparison(data, history)
     if problem := found.rename():
         raise PayloadError(f"the arguments were written for other code: {problem}")
-    if found.newer and not history.accepts_loss:
-        raise OutdatedWorker(
-            f"newer code has written the argument {list_names(found.newer)}, which this worker would drop; "
-            "deploy the newer code"
-        )
+    if problem := found.loss():
+        raise OutdatedWorker(problem)
     return join_object({**split_object(_exact_json(data)), TAGS_KEY: tags}) if found.stripped else text
