@@ -33,13 +33,6 @@ func (m *Machine) correct(f *Future, r *record) {
 // isCorrection reports whether this run has replaced a record with f.
 func (f *Future) isCorrection() bool { return f.call.Replaces != "" && isStepOrTask(f.call.Kind) }
 
-// mayChangeArguments reports whether f may have the step key of an earlier call, although their arguments differ.
-func (m *Machine) mayChangeArguments(f *Future, earlier *record) bool {
-	// If both calls are recorded with the key, the server has accepted the change. A recording may lack the verdict.
-	accepted := f.record.Key == f.call.Key && earlier.Key == f.call.Key
-	return m.forwardOnly() && (earlier.NotHappened || accepted)
-}
-
 // correctionAdvice returns the part of a stall message that explains how to correct the arguments of r, or "".
 func (m *Machine) correctionAdvice(r *record) string {
 	if !m.forwardOnly() || !isStepOrTask(r.Kind) || r.Outcome != apiv1.RecordedCall_OPEN && !r.UnknownOutcome {

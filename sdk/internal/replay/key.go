@@ -33,7 +33,7 @@ func (m *Machine) byIdentity(g *group, call *apiv1.NewCall) *record {
 func (m *Machine) linkKey(f *Future) {
 	previous := ensure(&m.keyed, stepKey{f.call.Name, f.call.Key})
 	if r := previous.record; r != nil {
-		if previous.digest != f.call.Digest && !m.mayChangeArguments(f, r) {
+		if previous.digest != f.call.Digest && !r.NotHappened {
 			m.abort(Ambiguous, m.reusedKey(f.call, r))
 		}
 		f.call.Repeats = r.Ref
