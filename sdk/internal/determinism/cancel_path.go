@@ -50,7 +50,7 @@ func (p *cancelPath) after(stack []ast.Node) pathEnd {
 		case *ast.RangeStmt:
 			return p.unlessNamed(parent.Body)
 		case *ast.ForStmt:
-			if parent.Cond != nil && p.usesError(parent.Cond) {
+			if parent.Cond != nil && p.usesError(parent.Cond) || parent.Post != nil && p.usesError(parent.Post) {
 				return stops
 			}
 			return p.unlessNamed(parent)

@@ -75,6 +75,9 @@ var _ = pawl.NewDurable("safe", func(c *pawl.Context, items []int) (n int, err e
 	for i := 0; i < len(items) && err == nil; i++ {
 		_, err = step.Call(c, i)
 	}
+	for again := true; again; again = pawl.CallFailed(err) {
+		_, err = step.Call(c, 1)
+	}
 	if _, err := step.Call(c, 1); err != nil && !errors.Is(err, pawl.ErrCanceled) {
 		step.Must(c, 2)
 	}
