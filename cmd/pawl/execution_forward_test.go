@@ -72,7 +72,7 @@ func (d *forwardDesk) stall(function string, keys ...string) {
 }
 
 // runPrinted runs the first command in the output that contains a flag.
-func (d *forwardDesk) runPrinted(r ran, flag string) {
+func (d *desk) runPrinted(r ran, flag string) {
 	d.t.Helper()
 	m := regexp.MustCompile(`(?m)^ +pawl (.* ` + flag + `.*)`).FindStringSubmatch(r.out + r.errs)
 	if m == nil {

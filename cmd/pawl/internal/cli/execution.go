@@ -10,8 +10,16 @@ import (
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
-// WhyRemainingEffects is the kind of the wait reason that lists the effects of an unsuccessful forward-only execution.
-const WhyRemainingEffects = "remaining_effects"
+// These kinds of wait reasons describe the past of a function, so a finished execution can have them too.
+const (
+	WhyRemainingEffects = "remaining_effects" // the effects of an unsuccessful forward-only execution
+	WhyUnreadableSignal = "unreadable_signal" // the code could not read a signal
+	WhySuppliedResult   = "supplied_result"   // the function has stalled after an operator's result
+	WhyEarlierError     = "earlier_error"     // a keyed call has received the error of an earlier execution
+	WhyBlockingStep     = "blocking_step"     // a completed step keeps a keyed call from replacing the execution
+	WhyPreventedCalls   = "prevented_calls"   // a final cancellation has kept calls from running
+	WhyCaughtCancel     = "caught_cancel"     // the function has continued after a cancellation
+)
 
 // IsExecutionID reports whether text has the form of a complete execution id or task id.
 func IsExecutionID(text string) bool {
@@ -34,6 +42,9 @@ func HasFailed(e *apiv1.Execution) bool {
 func IsForwardOnlyBackoff(r *apiv1.WaitReason) bool {
 	return r.Kind == fsm.WhyBackoff && r.LastError != nil
 }
+
+// MayBeHanging reports whether a reason describes a step that has been running for over a minute. It is not a stall.
+func MayBeHanging(r *apiv1.WaitReason) bool { return r.Kind == fsm.WhyLeased && r.Remedy != nil }
 
 // EarlierRoundCompensations returns the server's count. A 0.4.0 leader sends none, but lists them in the output.
 func EarlierRoundCompensations(e *apiv1.Execution) int {

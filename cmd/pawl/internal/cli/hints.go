@@ -233,15 +233,17 @@ func (h *Hints) ofWaiting(res *apiv1.ExplainExecutionResponse) {
 	asked, _ := fsm.ParseID(h.Cmd.Flags().Arg(0)) // the cluster has accepted the id
 	id := asked.Exec.String()
 	for _, r := range res.Reasons {
-		if r.Remedy.GetRetry() || IsForwardOnlyBackoff(r) {
-			h.Add("execution retry", ExecutionOfTask(r.TaskId))
-		} else if r.Remedy != nil { // Only the operator can choose the action.
-			h.Add("execution resolve --help")
-		}
+		h.ofForwardReason(r)
 	}
 	for _, r := range res.Reasons {
 		switch {
-		case r.Remedy != nil, IsForwardOnlyBackoff(r), r.Kind == WhyRemainingEffects:
+		case r.Remedy != nil, IsForwardOnlyBackoff(r), r.Kind == WhyRemainingEffects, r.Kind == WhyEarlierError, r.Kind == WhyCaughtCancel:
+		case r.Kind == WhyPreventedCalls:
+			h.Add("execution history", id)
+		case r.Kind == WhyUnreadableSignal:
+			if len(r.Of) > 0 {
+				h.Add("task get", r.Of[len(r.Of)-1])
+			}
 		case r.Policy != "":
 			h.Add("policy keys", r.Policy)
 		case r.Ref == def.FunctionRef && (r.Kind == fsm.WhyNoWorker || r.Kind == fsm.WhyBehind):
@@ -281,6 +283,23 @@ func (h *Hints) ofWaiting(res *apiv1.ExplainExecutionResponse) {
 		case r.TaskId != "":
 			h.Add("task get", r.TaskId)
 		}
+	}
+}
+
+// ofForwardReason suggests the commands for a reason that only a forward-only execution has.
+func (h *Hints) ofForwardReason(r *apiv1.WaitReason) {
+	switch {
+	case r.Remedy.GetRetry(), IsForwardOnlyBackoff(r):
+		h.Add("execution retry", ExecutionOfTask(r.TaskId))
+	case MayBeHanging(r): // The step may only be slow.
+		h.Add("task logs", r.TaskId)
+		h.Add("execution resolve --help")
+	case r.Remedy != nil: // Only the operator can choose the action.
+		h.Add("execution resolve --help")
+	case r.Kind == WhyEarlierError && len(r.Of) > 0:
+		h.Add("execution why", r.Of[0])
+	case r.Kind == WhyCaughtCancel && len(r.Advice) > 0: // The server gives advice only while the function continues.
+		h.Add("execution cancel --final", ExecutionOfTask(r.TaskId))
 	}
 }
 
@@ -381,7 +400,7 @@ func NextAfterError(cmd *cobra.Command, err error, p Problem) []string {
 		h.Add("definition list")
 	case p.Exit == ExitNotFound:
 		h.list()
-	case p.Code == "conflict" && PathOf(cmd) == "execution resolve":
+	case p.Code == "conflict" && PathOf(cmd) == "execution resolve" && cmd.Flags().NArg() == 1:
 		h.Add("execution why", cmd.Flags().Arg(0))
 	case p.ExecutionID != "":
 		h.Add("execution get", p.ExecutionID)

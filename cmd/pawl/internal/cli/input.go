@@ -198,6 +198,11 @@ func InputIsTerminal(cmd *cobra.Command) bool {
 	return ok && term.IsTerminal(int(in.Fd()))
 }
 
+// CanAsk reports whether a person sees a question and can answer it. Otherwise the caller counts as a script.
+func CanAsk(g *Globals, cmd *cobra.Command) bool {
+	return !g.JSON() && InputIsTerminal(cmd) && IsTerminal(cmd.ErrOrStderr())
+}
+
 // Ask prints a question and reports whether the user answers yes. It names any namespace other than the default one.
 func Ask(cmd *cobra.Command, question string) (bool, error) {
 	if name := selectedNamespace(cmd); IsOtherNamespace(name) {

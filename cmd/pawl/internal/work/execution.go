@@ -23,7 +23,7 @@ const executionExamples = `  pawl execution start order --input '{"id":1}' --wai
   pawl execution why 3f-05c2-a71
   pawl execution retry --query 'stalledAt = ship'
   pawl execution resolve 3f-05c2-a71 --call CALL_ID --result '"receipt-17"'
-  pawl execution cancel 3f-05c2-a71 --reason 'ordered twice'`
+  pawl execution cancel 3f-05c2-a71 --final --reason 'ordered twice'`
 
 // NewExecution returns the command "pawl execution".
 func NewExecution(g *cli.Globals) *cobra.Command {
@@ -57,6 +57,7 @@ func newExecutionGet(g *cli.Globals) *cobra.Command {
 				if err := PrintExecution(g, cmd, res.Execution, reason); err != nil {
 					return err
 				}
+				cli.PrintFields(cmd.OutOrStdout(), functionNotes(ctx, c, res.Execution))
 				for _, m := range res.UnreadMessages {
 					label := "message"
 					if m.RequestExecutionId != "" {

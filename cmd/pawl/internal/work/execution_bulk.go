@@ -211,6 +211,11 @@ func reviewOne(ctx context.Context, r reviewer, id string) error {
 func sendEach(ctx context.Context, g *cli.Globals, batch []*apiv1.Execution, send func(ctx context.Context, id string) (warning string, err error)) (reply bulkReply) {
 	ctx, cancel := context.WithTimeout(ctx, g.Timeout)
 	defer cancel()
+	return sendConcurrently(ctx, g, batch, send)
+}
+
+// sendConcurrently is sendEach for a function that sends several requests, and sets the timeout of each.
+func sendConcurrently(ctx context.Context, g *cli.Globals, batch []*apiv1.Execution, send func(ctx context.Context, id string) (warning string, err error)) (reply bulkReply) {
 	results, errs := make([]*apiv1.BulkResult, len(batch)), make([]error, len(batch))
 	var wg sync.WaitGroup
 	for i, e := range batch {

@@ -27,6 +27,8 @@ type bulkReport struct {
 	rejection string
 	// onlyIDs is true for the dry run of a search. Scripts read the ids, so a rejection is not a failure.
 	onlyIDs bool
+	// results replaces the text of a success in the table, by execution.
+	results map[string]string
 
 	counts   bulkCounts
 	unknown  []string
@@ -91,7 +93,7 @@ func (r *bulkReport) printRows(reply bulkReply) {
 		for _, result := range reply.results {
 			switch e := result.Error; {
 			case e == nil:
-				t.Row(result.ExecutionId, r.operation.result(result))
+				t.Row(result.ExecutionId, cmp.Or(r.results[result.ExecutionId], r.operation.result(result)))
 			case e.Plan != nil:
 				t.WideRow(result.ExecutionId, e.Code, "skipped; needs --confirm "+e.Plan.Digest)
 			default:
@@ -207,8 +209,11 @@ func (r *bulkReport) advice(cause error) string {
 	if r.cmd.Flags().NArg() > 0 {
 		text += " with the remaining ids"
 	}
-	if cli.FlagText(r.cmd, "once") == "false" && cli.FlagText(r.cmd, "force") == "false" {
+	if cli.FlagText(r.cmd, "once") == "false" && cli.FlagText(r.cmd, "force") == "false" && cli.FlagText(r.cmd, "final") == "false" {
 		text += ", and add --once, so that it interrupts no clean-up"
+	}
+	if cli.FlagText(r.cmd, "confirm") != "" {
+		text += " with a new digest from --dry-run"
 	}
 	if cli.FlagText(r.cmd, "request-id") != "" {
 		text += ", and use a new --request-id"

@@ -64,7 +64,7 @@ func (v verb) command(g *cli.Globals) *cobra.Command {
 	s := &steering{}
 	s.Verb, s.RetriesOnly = v.kind, v.retriesOnly
 	c := &cobra.Command{
-		Use: v.name + " ID...", Short: v.short, Long: cli.Wrap(v.short+". "+v.long, 0, cli.HelpWidth) + "\n" + bulkLong,
+		Use: v.name + " ID...", Short: v.short, Long: wrapParagraphs(v.short+". "+v.long) + "\n" + bulkLong,
 		Example: v.example,
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -80,6 +80,8 @@ func (v verb) command(g *cli.Globals) *cobra.Command {
 				return cli.Usagef("task-input: requires --from")
 			case s.Once && s.force:
 				return cli.Usagef("once: cannot be combined with --force")
+			case s.Final && (s.Once || s.force):
+				return cli.Usagef("final: cannot be combined with --force or --once; it is safe to repeat by itself")
 			case withResult && s.task == "":
 				return cli.Usagef("result: requires --from")
 			}
@@ -94,13 +96,8 @@ func (v verb) command(g *cli.Globals) *cobra.Command {
 				if err := cli.RequireFeature(ctx, c, withResult, "rerun_result", "result"); err != nil {
 					return err
 				}
-				if err := cli.RequireFeature(ctx, c, s.Once, cancelOnceFeature, "once"); err != nil {
+				if err := checkCancelFlags(ctx, c, s); err != nil {
 					return err
-				}
-				if s.force {
-					if err := checkForceIsSupported(ctx, c); err != nil {
-						return err
-					}
 				}
 				return v.run(cmd.Context(), g, cmd, c, args, s) // From here on, each request has its own timeout.
 			})
@@ -124,6 +121,15 @@ func (v verb) command(g *cli.Globals) *cobra.Command {
 	return c
 }
 
+// wrapParagraphs wraps a help text, and keeps its blank lines.
+func wrapParagraphs(text string) string {
+	paragraphs := strings.Split(text, "\n\n")
+	for i, p := range paragraphs {
+		paragraphs[i] = cli.Wrap(p, 0, cli.HelpWidth)
+	}
+	return strings.Join(paragraphs, "\n\n")
+}
+
 // read gets the payloads that stand in files.
 func (s *steering) read(cmd *cobra.Command) (err error) {
 	for _, p := range []struct {
@@ -139,8 +145,11 @@ func (s *steering) read(cmd *cobra.Command) (err error) {
 
 func (v verb) run(ctx context.Context, g *cli.Globals, cmd *cobra.Command, c *pawl.Client, ids []string, s *steering) error {
 	review := v.newRepairReview(g, cmd, c, s)
+	if v.kind == apiv1.BulkExecutionsRequest_DELETE {
+		review = &keyedChildReview{g: g, cmd: cmd, client: c, options: s}
+	}
 	if s.tree {
-		return deleteTrees(ctx, g, cmd, c, v.selection(c, ids, s), s)
+		return deleteTrees(ctx, g, cmd, c, v.selection(c, ids, s), review, s)
 	}
 	if !s.single || s.Once || s.DryRun && !v.tries {
 		return v.steerMany(ctx, g, cmd, c, v.selection(c, ids, s), review, s)
@@ -175,6 +184,9 @@ func (v verb) steerOne(ctx context.Context, g *cli.Globals, cmd *cobra.Command, 
 	if retried, ok := res.(*apiv1.RetryExecutionResponse); ok && !g.JSON() {
 		printSkippedCalls(cmd, retried.Skipped)
 	}
+	if retried, ok := res.(*apiv1.RetryExecutionResponse); ok && retried.Plan == nil { // Only a classic retry has a plan.
+		noteHangingStep(ctx, cmd, c, id)
+	}
 	if s.task != "" && s.Input != "" && s.taskInput == "" {
 		fmt.Fprintln(cmd.ErrOrStderr(), "warning: --input replaces the execution's input, but a step of a JSON workflow keeps its recorded input "+
 			"for the first attempt of a rerun from it, and only its retries read the new input; use --task-input to change all attempts")
@@ -184,6 +196,9 @@ func (v verb) steerOne(ctx context.Context, g *cli.Globals, cmd *cobra.Command, 
 	}
 	if s.DryRun {
 		return cli.PrintResult(g, cmd, res, v.would())
+	}
+	if canceled, ok := res.(*apiv1.CancelExecutionResponse); ok && canceled.MayContinue {
+		return printCatchableCancellation(ctx, g, cmd, c, id, canceled)
 	}
 	return cli.PrintResult(g, cmd, res, v.result(asBulkResult(id, res)))
 }
@@ -220,7 +235,7 @@ func (v verb) steerMany(ctx context.Context, g *cli.Globals, cmd *cobra.Command,
 	}
 	b := &bulkRun{g: g, cmd: cmd, selection: from, review: review, report: report}
 	b.readAhead = s.Force && !s.DryRun // A forced delete terminates children, which may then no longer match.
-	sent, repeated := 0, repeatedCancellation{cmd: cmd, s: s}
+	sent, repeated, catchable := 0, repeatedCancellation{cmd: cmd, s: s}, catchableCancellations{g: g, cmd: cmd, client: c, s: s}
 	b.send = func(ctx context.Context, batch []*apiv1.Execution) bulkReply {
 		if n := repeated.affected(batch); n > 0 {
 			b.bar.clear()
@@ -232,7 +247,9 @@ func (v verb) steerMany(ctx context.Context, g *cli.Globals, cmd *cobra.Command,
 			b.bar.clear()
 			warnOfLostReasons(ctx, cmd, c, nil)
 		}
+		mayContinue := catchable.among(ctx, batch)
 		reply := v.send(ctx, g, c, batch, s, batchRequestID(s.RequestId, sent))
+		report.results = catchable.add(mayContinue, reply.results)
 		sent += len(batch)
 		if s.single && reply.err == nil && reply.results[0].Error != nil { // A dry run has the exit code of the operation.
 			return bulkReply{err: cli.Refusalf(reply.results[0].Error.Code, "%s", reply.results[0].Error.Message)}
@@ -251,6 +268,7 @@ func (v verb) steerMany(ctx context.Context, g *cli.Globals, cmd *cobra.Command,
 	if stopped == nil && !g.JSON() {
 		printSkippedCalls(cmd, skippedCallsOf(ctx, g, c, notes.withSkippedCalls.items))
 	}
+	defer catchable.printNote(ctx) // It follows the summary.
 	return b.finish(ctx, stopped)
 }
 

@@ -64,6 +64,41 @@ func functionActivity(ctx context.Context, c *pawl.Client, e *apiv1.Execution) s
 	return ""
 }
 
+// functionNotes returns the fields of "pawl execution get" that summarize reasons which the status does not show. The
+// first reason of each kind stands for the others, which "pawl execution why" lists.
+func functionNotes(ctx context.Context, c *pawl.Client, e *apiv1.Execution) (fields [][2]string) {
+	if !e.ForwardOnly && (!e.Function || !e.Canceling && !e.Canceled) {
+		return nil
+	}
+	res, _ := c.Executions().Explain(ctx, &apiv1.ExplainExecutionRequest{Id: e.Id}) // the execution is useful without it
+	own := slices.DeleteFunc(res.GetReasons(), func(r *apiv1.WaitReason) bool { return noteOf(e, r) == "" })
+	for _, reasons := range GroupBy(own, (*apiv1.WaitReason).GetKind) {
+		text := noteOf(e, reasons[0])
+		if len(reasons) > 1 {
+			text += fmt.Sprintf(" (and %d more)", len(reasons)-1)
+		}
+		fields = append(fields, [2]string{"note", text})
+	}
+	return fields
+}
+
+// noteOf returns a summary of a reason for functionNotes, or "".
+func noteOf(e *apiv1.Execution, r *apiv1.WaitReason) string {
+	names := strings.Join(r.Names, ", ")
+	switch {
+	case r.Depth > 0:
+	case cli.MayBeHanging(r):
+		return r.Ref + " has been running for over a minute"
+	case r.Kind == cli.WhyEarlierError && len(r.Of) > 0:
+		return names + " got the old error of execution " + r.Of[0] + ", and was not tried again"
+	case r.Kind == cli.WhyBlockingStep && isKeyedChild(e):
+		return "a new call with this key gets the old error, because " + names + " has completed"
+	case r.Kind == cli.WhyPreventedCalls:
+		return "the final cancellation has prevented " + cli.Count(int(r.Count), "call") + ": " + names
+	}
+	return ""
+}
+
 // callOffers completes --ref for a function: the names of the signals that it waits for, or else its open calls.
 func callOffers(ctx context.Context, c *pawl.Client, q *cli.CompletionRequest, id string) (out []string) {
 	res, _ := c.Executions().Explain(ctx, &apiv1.ExplainExecutionRequest{Id: id})

@@ -74,7 +74,7 @@ func (l *executionLookup) checkArgs(cmd *cobra.Command, args []string, check cob
 	switch {
 	case l.key == "" && l.definition != "" && !l.filters:
 		return cli.Usagef("definition: requires --key")
-	case l.key == "" && len(args) == 0 && cli.NounOf(cmd) == "execution" && !l.many:
+	case l.key == "" && len(args) == 0 && !hasID && cli.NounOf(cmd) == "execution" && !l.many:
 		return cli.Usagef("%s takes an execution id, a short id or --key; see %s --help", cmd.CommandPath(), cmd.CommandPath())
 	case l.key == "":
 		return check(cmd, args)

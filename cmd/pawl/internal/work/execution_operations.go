@@ -178,10 +178,14 @@ func verbsOfEnded() []verb {
 				Build: s.Build, Confirm: s.digest, RequireConfirmation: s.RequireConfirmation, DiscardMessages: s.discardMessages, AllLater: s.allLater})
 		},
 	}, {
-		name: "delete", short: "Delete finished executions and their tasks", example: "  pawl execution delete 3f-05c2-a71\n  pawl execution delete 3f-05c2-a71 --tree --dry-run",
-		done: "deleted", kind: apiv1.BulkExecutionsRequest_DELETE, traceless: true, oldest: true,
+		name: "delete", short: "Delete finished executions and their tasks",
+		long: "After the deletion of a forward-only function's keyed child, the next call with that key does the work again. " +
+			"If such a child has completed or may have left effects, the command asks in a terminal, and a script gets a warning.",
+		example: "  pawl execution delete 3f-05c2-a71\n  pawl execution delete 3f-05c2-a71 --tree --dry-run",
+		done:    "deleted", kind: apiv1.BulkExecutionsRequest_DELETE, traceless: true, oldest: true,
 		flags: func(f *pflag.FlagSet, s *steering) {
 			f.BoolVar(&s.Force, "force", false, "also delete running executions, by terminating them first")
+			f.BoolVarP(&s.yes, "yes", "y", false, "do not ask, and behave as in a script")
 			f.BoolVar(&s.tree, "tree", false, "also delete the sub-workflows of every attempt, recursively; stops at the first tree that is rejected")
 		},
 		one: func(ctx context.Context, x apiv1client.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
@@ -213,7 +217,7 @@ func retryNowOperation() verb {
 }
 
 // deleteTrees implements "execution delete --tree". It stops at the first tree that is refused.
-func deleteTrees(ctx context.Context, g *cli.Globals, cmd *cobra.Command, c *pawl.Client, roots *selection, s *steering) error {
+func deleteTrees(ctx context.Context, g *cli.Globals, cmd *cobra.Command, c *pawl.Client, roots *selection, review reviewer, s *steering) error {
 	total := &apiv1.DeleteExecutionTreeResponse{}
 	seen := map[string]bool{}
 	deleteTree := func(ctx context.Context, root string) error {
@@ -240,6 +244,12 @@ func deleteTrees(ctx context.Context, g *cli.Globals, cmd *cobra.Command, c *paw
 	defer stop()
 	for done := 0; !roots.exhausted; {
 		page, err := roots.next(ctx, g)
+		if err == nil {
+			err = review.inspect(ctx, page)
+		}
+		if bar.clear(); err == nil {
+			_, err = review.confirm(page)
+		}
 		if err != nil {
 			return explainStoppedTrees(err, "the next page", total, s)
 		}
@@ -262,6 +272,9 @@ func deleteTrees(ctx context.Context, g *cli.Globals, cmd *cobra.Command, c *paw
 func explainStoppedTrees(err error, at string, total *apiv1.DeleteExecutionTreeResponse, s *steering) error {
 	if total.Deleted == 0 || s.DryRun {
 		return err
+	}
+	if errors.Is(err, errDeclined) { // Its message says that nothing was changed.
+		return &cli.CodedError{Code: cli.ExitFailed, Err: fmt.Errorf("stopped after deleting %s", cli.Count(int(total.Deleted), "execution"))}
 	}
 	return &cli.CodedError{Code: cli.ExitCode(err), Err: fmt.Errorf("stopped at %s after deleting %s: %w", at, cli.Count(int(total.Deleted), "execution"), err)}
 }

@@ -58,13 +58,17 @@ func PrintExecution(g *cli.Globals, cmd *cobra.Command, e *apiv1.Execution, reas
 	if e.Canceled {
 		stoppedBy = "a cancellation"
 	}
+	caught := ""
+	if e.CaughtCancellations > 0 {
+		caught = cli.Count(int(e.CaughtCancellations), "cancellation") + ", after which the function continued"
+	}
 	unread := ""
 	if e.UnreadMessageCount > 0 {
 		unread = fmt.Sprintf("%d unread", e.UnreadMessageCount)
 	}
 	cli.PrintFields(out, [][2]string{
 		{"build", e.Build}, {"reason", reason}, {"created", cli.TimeText(e.Created)}, {"begins", cli.TimeText(e.DelayedUntil)}, {"ended", cli.TimeText(e.Ended)},
-		{"stopped by", stoppedBy}, {"key", e.Key}, {"correlation", e.Correlation},
+		{"stopped by", stoppedBy}, {"caught", caught}, {"key", e.Key}, {"correlation", e.Correlation},
 		{"started by", e.StartedBy}, {"parent", e.ParentTaskId}, {"failed", failed}, {"on failure", compensationText(e)}, {"compensates", e.FailedExecutionId},
 		{"target", e.RequestTargetId}, {"not undone", notUndoneText(e)}, {"context", requestContextText(e.Context)},
 		{"entity", calledEntity(e)}, {"policy", limitedBy(e)}, {"replaced by", e.SupersededBy}, {"trace", cmp.Or(e.TraceUrl, e.TraceId)},

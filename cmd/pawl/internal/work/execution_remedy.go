@@ -187,6 +187,24 @@ func printSkippedCalls(cmd *cobra.Command, skipped []*apiv1.WaitReason) {
 	}
 }
 
+// noteHangingStep explains that a retry has changed nothing, if the only open work of an execution is a step that may be
+// hanging. It ignores errors, because the retry has succeeded.
+func noteHangingStep(ctx context.Context, cmd *cobra.Command, c *pawl.Client, id string) {
+	res, _ := c.Executions().Explain(ctx, &apiv1.ExplainExecutionRequest{Id: id})
+	waits := []string{fsm.WhyCalls, fsm.WhyChild, fsm.WhyTimer, fsm.WhySignal, fsm.WhyRequest, fsm.WhyCallbackURL}
+	work := slices.DeleteFunc(res.GetReasons(), func(r *apiv1.WaitReason) bool {
+		// A worker may keep the function leased while it waits for the step.
+		return r.Ref == "" || slices.Contains(waits, r.Kind) || r.Ref == def.FunctionRef && r.Kind == fsm.WhyLeased
+	})
+	if len(work) == 0 || slices.ContainsFunc(work, func(r *apiv1.WaitReason) bool { return !cli.MayBeHanging(r) }) {
+		return
+	}
+	out, m := cmd.ErrOrStderr(), work[0].Remedy
+	f := remedyFormatter{cmd, cli.TerminalWidth(out)}
+	fmt.Fprint(out, f.wrap(fmt.Sprintf("note: the step %q has been running for over a minute, and a retry does not interrupt it. If it hangs, run:", work[0].Ref)),
+		f.command(advice.To("execution resolve", m.ExecutionId).With("call", m.CallId).WithSwitch("abandon")))
+}
+
 // skippedCallsOf returns the calls that a bulk retry has skipped in some executions. It reads them with dry runs,
 // and ignores errors, because the warnings have already named the executions.
 func skippedCallsOf(ctx context.Context, g *cli.Globals, c *pawl.Client, ids []string) (skipped []*apiv1.WaitReason) {

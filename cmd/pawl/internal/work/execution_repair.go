@@ -107,7 +107,7 @@ type repairReview struct {
 // newRepairReview returns nil if the command asks no questions. With --yes the command behaves as in a script, so it
 // never sends the digest of a plan that nobody has seen.
 func (v verb) newRepairReview(g *cli.Globals, cmd *cobra.Command, c *pawl.Client, s *steering) reviewer {
-	if !v.isRepair() || s.DryRun || s.yes || s.digest != "" || g.JSON() || !cli.InputIsTerminal(cmd) || !cli.IsTerminal(cmd.ErrOrStderr()) {
+	if !v.isRepair() || s.DryRun || s.yes || s.digest != "" || !cli.CanAsk(g, cmd) {
 		return nil
 	}
 	return &repairReview{g: g, cmd: cmd, client: c, operation: v, options: s, digests: map[string]string{}}

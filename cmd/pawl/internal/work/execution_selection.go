@@ -144,6 +144,28 @@ func idsOf(executions []*apiv1.Execution) []string {
 	return ids
 }
 
+// readDetails returns the executions of a page as a search reports them, because a selection by ids has only the ids. It
+// omits the executions that do not exist.
+func readDetails(ctx context.Context, c *pawl.Client, page []*apiv1.Execution) ([]*apiv1.Execution, error) {
+	if len(page) == 0 || page[0].Created != nil {
+		return page, nil
+	}
+	return readByIDs(ctx, c, idsOf(page))
+}
+
+// readByIDs returns the executions that exist among some ids. After an error, it returns those that it has read.
+func readByIDs(ctx context.Context, c *pawl.Client, ids []string) (found []*apiv1.Execution, _ error) {
+	ids = slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return !cli.IsExecutionID(id) })
+	for chunk := range slices.Chunk(ids, maxIDsInQuery) {
+		res, err := c.Executions().List(ctx, &apiv1.ListExecutionsRequest{Query: queryForIDs(chunk), Limit: maxIDsInQuery})
+		if err != nil {
+			return found, err
+		}
+		found = append(found, res.Executions...)
+	}
+	return found, nil
+}
+
 // queryForIDs returns the query that selects up to maxIDsInQuery executions.
 func queryForIDs(ids []string) string {
 	return "workflowId IN (" + strings.Join(cli.Distinct(ids, cli.QueryLiteral), ",") + ")"
