@@ -95,7 +95,12 @@ test('an operator resolves the call of a child, and a viewer cannot', async ({ p
   await expect(page.getByRole('button', { name: /Retry|Resume call|Fail call|Finish/ })).toHaveCount(0)
   await button(stall, 'Resolve').click()
   const dialog = page.getByRole('dialog')
-  await expect(dialog.locator('.decisions span')).toHaveText(['Supply a result', 'Fail the call', 'Run it again'])
+  await expect(dialog.locator('.decisions span')).toHaveText([
+    'Supply a result',
+    'Fail the call',
+    'Run it again',
+    'It did not happen',
+  ])
   await expect(dialog.getByRole('radio', { checked: true })).toHaveCount(0)
   await dialog.getByLabel('Supply a result').check()
   await fill(dialog, { Result: '"tx-17"' })

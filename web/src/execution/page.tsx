@@ -31,18 +31,24 @@ const firstChildren = 4
 
 const selectedPage = () => Math.max(0, parseInt(address.value.searchParams.get('page') ?? '') || 0)
 
-/** Returns the stalls that Inspect omits: those of deep descendants, and of the holders of a lock or a permit. */
-async function readIndirectStalls({ execution = {}, reasons = [], position }: Inspected) {
-  if (!execution.forwardOnly || execution.ended) return []
+/**
+ * Returns the reasons that Inspect omits: the results of cancellations, and the stalls of deep descendants and of the
+ * holders of a lock or a permit.
+ */
+async function readOmittedReasons({ execution = {}, reasons = [], position }: Inspected) {
+  const { forwardOnly, ended, canceling, canceled, caughtCancellations } = execution
+  if (!execution.function || !((forwardOnly && !ended) || canceling || canceled || caughtCancellations)) return []
   const explained = await call('Execution.Explain', { id: execution.id, read: { atLeast: position } })
   const shown = new Set(reasons.map(({ taskId }) => taskId))
-  return explained.reasons?.filter(({ kind, taskId }) => kind === 'stalled' && !shown.has(taskId)) ?? []
+  return (explained.reasons ?? []).filter(({ kind, taskId }) =>
+    kind === 'stalled' ? forwardOnly && !shown.has(taskId) : kind === 'caught_cancel' || kind === 'prevented_calls',
+  )
 }
 
 /** Reads an execution, the selected page of its calls, its first children, and the children that the user expanded. */
 async function read(executionId: string, opened: Set<string>) {
   const run = await call('Execution.Inspect', { executionId })
-  run.reasons?.push(...(await readIndirectStalls(run)))
+  run.reasons?.push(...(await readOmittedReasons(run)))
   const page = selectedPage()
   const calls = await readCalls(run, page)
   const listed: Inspected = calls ? { ...run, tasks: calls, folds: [] } : run

@@ -36,8 +36,8 @@ async function requestOf({ kind, status, executionId, serial, retriedOf, ref }: 
 export function TaskDetail({ id, run, onAttempt }: { id: string; run: Inspected; onAttempt: (id: string) => void }) {
   const attempts = attemptsOf(run.tasks).find((chain) => chain.some((task) => task.id === id)) ?? []
   const listed = attempts.find((task) => task.id === id)
-  // The remedy of an unknown outcome identifies its call by the first attempt.
-  const unknownOutcomes = run.reasons?.filter(({ remedy }) => remedy?.call === (attempts[0]?.id ?? id))
+  // The remedy of a finished call identifies it by its first attempt.
+  const remedies = run.reasons?.filter(({ remedy }) => remedy?.call === (attempts[0]?.id ?? id))
   const live = useLive(() => readTask(id), [id, listed?.status], listed && !isOpen(listed) ? 10_000 : 1000)
   return (
     <div class="stack">
@@ -62,7 +62,7 @@ export function TaskDetail({ id, run, onAttempt }: { id: string; run: Inspected;
                 A replay made this call with other arguments. The input below is the recorded one.
               </Notice>
             )}
-            <Why reasons={isOpen(task) ? reasons : unknownOutcomes} execution={{ id: task.executionId }} compact />
+            <Why reasons={isOpen(task) ? reasons : remedies} execution={{ id: task.executionId }} compact />
             <TaskFacts
               task={task}
               now={millis(run.now)}

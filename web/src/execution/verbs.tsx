@@ -1,10 +1,11 @@
 // What people can do to one execution, and what each of it does.
 import { go } from '../address'
 import { waitingTask } from '../api/access'
-import { call, requireFeature } from '../api/call'
+import { call, hasFeature, requireFeature } from '../api/call'
 import { rejectionOf } from '../api/request'
 import type { BulkExecutionsRequest, Execution, Task, TaskStatus, WaitReason } from '../api/types'
 import { shortId } from '../format'
+import { finalFieldIfSupported } from '../forward/final'
 import { retryStalled } from '../forward/retry'
 import { title } from '../graph/kinds'
 import { asObject, fieldsOf, wrapped } from '../json'
@@ -107,12 +108,15 @@ export function executionActions(
     ]
   }
   const unfinished = tasks.filter((task) => !task.retried && (hasFailed(task) || task.status === 'CANCELED'))
+  const isKeyedChild = !!execution.key && !!execution.parentTaskId
   const remove: Action = {
     label: 'Delete',
     subject,
     look: 'danger',
     operation: 'Execution.Delete',
-    says: plainVerbs.Delete + (execution.forwardOnly && execution.key ? ` ${reusedKeyEffect}` : ''),
+    says: plainVerbs.Delete + (execution.forwardOnly && execution.key && !isKeyedChild ? ` ${reusedKeyEffect}` : ''),
+    // The warning is in a lazily loaded script, to keep the first page small.
+    preview: async () => isKeyedChild && (await import('../pages/pages')).keyedChildWarning(execution, reasons),
     command: () => command('execution delete', [id]),
     run: (_, requestId) => call('Execution.Delete', { executionId: id, requestId }).then(() => go('/executions')),
   }
@@ -324,7 +328,7 @@ function retryNow(delayed: WaitReason[], subject: string): Action {
 const declineStop = ({ status, canceling, compensating }: Execution): string | undefined =>
   status === 'RUNNING' && !canceling && !compensating ? 'Keep running' : undefined
 
-function cancelActions(execution: Execution, subject: string): Action[] {
+export function cancelActions(execution: Execution, subject: string): Action[] {
   const { id: executionId = '', canceling, forwardOnly } = execution
   // A forward-only function whose step is stalled can still handle the request.
   const stalled = forwardOnly ? execution.stalledAt === '$function' : execution.stalled
@@ -336,15 +340,25 @@ function cancelActions(execution: Execution, subject: string): Action[] {
     look: 'danger',
     operation: 'Execution.Cancel',
     says,
-    fields: { reason: reasonField },
-    preview: async () => (
+    fields: {
+      ...(!force && !execution.requestFunction && { final: finalFieldIfSupported(!!forwardOnly) }),
+      reason: reasonField,
+    },
+    preview: async ({ final }) => (
       <>
         {!execution.requestFunction && <PageScript>{(s) => <s.PendingCompensations id={executionId} />}</PageScript>}
-        {await dryRun(executionId, { verb: 'CANCEL' }, forwardOnly ? warningNotice : confirmRepeat)}
+        {await dryRun(
+          executionId,
+          { verb: 'CANCEL', final: !!final && (await hasFeature('cancel_final')) },
+          forwardOnly ? warningNotice : confirmRepeat,
+        )}
       </>
     ),
-    command: ({ reason }) => command('execution cancel', [executionId], { force, reason }),
-    run: ({ reason }, requestId) => call('Execution.Cancel', { executionId, force, reason, requestId }),
+    command: ({ final, reason }) => command('execution cancel', [executionId], { force, final: !!final, reason }),
+    async run({ final, reason }, requestId) {
+      if (final) await requireFeature('cancel_final', 'Final')
+      await call('Execution.Cancel', { executionId, force, final: !!final, reason, requestId })
+    },
   })
   const request = canceling
     ? cancel(

@@ -25,24 +25,26 @@ const troubles = new Set([
   'hold',
 ])
 
+/** These kinds have no remedy and describe past events, so a finished execution shows them too. */
+const pastEvents = new Set(['unreadable_signal', 'earlier_error', 'prevented_calls', 'caught_cancel'])
+
 interface WhyProps {
   reasons?: WaitReason[]
   execution?: Execution
   compact?: boolean
 }
 
-/** Shows the stalls and unknown outcomes that have a remedy, followed by the other reasons for a wait. */
+/** Shows the reasons that have their own banner, followed by the other reasons for a wait. */
 export function Why({ reasons = [], execution, compact }: WhyProps) {
-  const remedies = reasons.filter(({ remedy }) => remedy)
+  const hasBanner = ({ remedy, kind = '' }: WaitReason) => !!remedy || pastEvents.has(kind)
+  const remedies = reasons.filter(hasBanner)
   // A stall already implies that the function waits for a call or a child.
   const isStalled = remedies.some(({ kind }) => kind === 'stalled')
-  const others = reasons.filter(({ remedy, kind }) => !remedy && !(isStalled && (kind === 'calls' || kind === 'child')))
+  const others = reasons.filter((r) => !hasBanner(r) && !(isStalled && (r.kind === 'calls' || r.kind === 'child')))
   return (
     <>
       {remedies.length > 0 && (
-        <PageScript>
-          {(s) => <s.Remedies reasons={remedies} compact={compact} executionId={execution?.id} />}
-        </PageScript>
+        <PageScript>{(s) => <s.Remedies reasons={remedies} compact={compact} execution={execution} />}</PageScript>
       )}
       {!execution?.ended && <WaitReasons reasons={others} execution={execution} />}
     </>

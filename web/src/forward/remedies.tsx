@@ -1,28 +1,42 @@
-// Shows the stalls and unknown outcomes of forward-only executions, with the operations that the server lists for them.
+// Shows the stalls, unknown outcomes and other notable events of forward-only executions, with the operations that the
+// server lists for them.
+import type { ComponentChildren } from 'preact'
 import { href } from '../address'
-import type { Remedy, WaitReason } from '../api/types'
+import type { Advice, Execution, Remedy, WaitReason } from '../api/types'
 import { ErrorDetails } from '../execution/error'
+import { cancelActions } from '../execution/verbs'
 import { count, plural, shortId } from '../format'
 import { asText, fieldsOf } from '../json'
 import { Bulk } from '../search/bulk'
 import { useCount } from '../search/counts'
 import { query, taskHref } from '../search/links'
-import { ActionButton, Button } from '../ui/action'
+import { type Action, ActionButton, Button, reasonField } from '../ui/action'
 import { AdvisedText } from '../ui/advice'
 import { openDialog } from '../ui/dialog'
 import { Facts } from '../ui/page'
 import { Notice } from '../ui/status'
 import { Copy, Time } from '../ui/text'
 import { buttonFor } from './buttons'
-import { resolveCall } from './resolve'
+import { finalEffect } from './final'
+import { type CallState, resolveCall } from './resolve'
 import { retryStalled } from './retry'
 
 /** Limits the banners of each kind. Each stall polls its own count. */
 const maxShown = 3
 const countIntervalMs = 3000
 
+/** The heading of each kind of reason whose banner shows the text of the server. */
+const headings: Record<string, string> = {
+  leased: 'A step has been running for over a minute',
+  supplied_result: 'The supplied result may be wrong',
+  unreadable_signal: 'Unreadable signal',
+  caught_cancel: 'The function caught a cancellation',
+  prevented_calls: 'Calls after the final cancellation did not run',
+  earlier_error: 'The error is from an earlier execution',
+  blocking_step: 'A completed step prevents a new attempt',
+}
+
 interface RemediesProps {
-  /** Each reason has a remedy. */
   reasons: WaitReason[]
   /** The execution of the page. A banner links to any other execution. */
   executionId?: string
@@ -30,9 +44,16 @@ interface RemediesProps {
   compact?: boolean
 }
 
-export function Remedies({ reasons, executionId, compact }: RemediesProps) {
+export function Remedies({
+  reasons,
+  execution,
+  compact,
+}: Omit<RemediesProps, 'executionId'> & { execution?: Execution }) {
+  const executionId = execution?.id
+  const ofKind = (kind: string) => reasons.filter((reason) => reason.kind === kind)
+  const completed = new Set(ofKind('blocking_step').map(({ remedy }) => remedy?.callId))
   const groups = new Map<string, WaitReason[]>()
-  for (const reason of reasons.filter(({ kind }) => kind === 'stalled')) {
+  for (const reason of ofKind('stalled')) {
     const key = JSON.stringify([reason.remedy?.definition, reason.remedy?.name, reason.remedy?.retry])
     groups.set(key, [...(groups.get(key) ?? []), reason])
   }
@@ -42,16 +63,19 @@ export function Remedies({ reasons, executionId, compact }: RemediesProps) {
         <Stall key={key} reasons={group} compact={compact} executionId={executionId} />
       ))}
       {groups.size > maxShown && <Notice tone="warn">More steps are stalled. Select a step to see its error.</Notice>}
-      <UnknownOutcomes reasons={reasons.filter(({ kind }) => kind === 'unknown_outcome')} executionId={executionId} />
+      {Object.keys(headings).map((kind) => (
+        <Banner key={kind} reasons={ofKind(kind)} execution={execution} />
+      ))}
+      <UnknownOutcomes reasons={ofKind('unknown_outcome')} executionId={executionId} completed={completed} />
     </>
   )
 }
 
-function RemedyButtons({ of, callName }: { of: Remedy; callName?: string }) {
+function RemedyButtons({ of, callName, state }: { of: Remedy; callName?: string; state?: CallState }) {
   return (
     <>
       {of.retry && <ActionButton action={retryStalled(of)} />}
-      {of.actions && <ActionButton action={resolveCall(of, callName)} />}
+      {of.actions && <ActionButton action={resolveCall(of, callName, state)} />}
     </>
   )
 }
@@ -117,14 +141,74 @@ function Stall({ reasons, executionId, compact }: RemediesProps) {
               Retry all {!atLeast && count(total)}
             </Button>
           )}
-          <RemedyButtons of={remedy} callName={ref} />
+          <RemedyButtons of={remedy} callName={ref} state="waiting" />
         </div>
       </div>
     </Notice>
   )
 }
 
-function UnknownOutcomes({ reasons, executionId }: RemediesProps) {
+/** Shows the reasons of one kind, each with the text of the server and its button. */
+function Banner({ reasons, execution = {} }: { reasons: WaitReason[]; execution?: Execution }) {
+  if (!reasons.length) return null
+  const { kind = '' } = reasons[0]
+  const lines = reasons.map(({ taskId, ref, names, text, advice, remedy = retryRemedy(advice, execution) }) => (
+    <li class="remedy" key={remedy?.callId ?? names?.join()}>
+      <p>
+        {ref && remedy && kind === 'leased' && (
+          <>
+            <a href={taskHref(taskId)}>{ref}</a>
+            <Owner of={remedy} unless={execution.id} />:{' '}
+          </>
+        )}
+        <AdvisedText text={text} advice={advice} buttonFor={(one) => buttonFor(one, remedy ?? {}, execution.id)} />
+      </p>
+      {remedy && (
+        <div class="actions">
+          <RemedyButtons
+            of={remedy}
+            callName={names?.[0] ?? remedy.call}
+            state={kind === 'blocking_step' ? 'completed' : undefined}
+          />
+        </div>
+      )}
+      {kind === 'caught_cancel' && advice && (
+        <div class="actions">
+          <ActionButton action={finalCancel(execution)} />
+        </div>
+      )}
+    </li>
+  ))
+  return (
+    <Notice tone={kind === 'leased' ? 'active' : 'warn'}>
+      <div class="remedy">
+        <strong>{headings[kind]}</strong>
+        <ShortList lines={lines} />
+      </div>
+    </Notice>
+  )
+}
+
+/** Returns the cancel action for a function that has caught a cancellation. It is always final. */
+function finalCancel(execution: Execution): Action {
+  const [cancel] = cancelActions(execution, `${execution.definition} ${shortId(execution.id)}`)
+  return {
+    ...cancel,
+    label: 'Final cancel',
+    confirm: 'Cancel the execution',
+    says: finalEffect,
+    fields: { final: { label: 'Final', initial: 'true', control: () => <></> }, reason: reasonField },
+  }
+}
+
+/** Returns a remedy for a reason that has none, if its advice is to retry the execution. */
+function retryRemedy(advice: Advice[] = [], { id, definition }: Execution): Remedy | undefined {
+  if (advice.some(({ operation, target }) => operation === 'execution retry' && target === id))
+    return { executionId: id, definition, retry: true }
+}
+
+/** completed has the IDs of the calls that have completed although the code has not received their results. */
+function UnknownOutcomes({ reasons, executionId, completed }: RemediesProps & { completed: Set<string | undefined> }) {
   if (!reasons.length) return null
   const lines = reasons.map(({ names, remedy = {} }) => (
     <li class="actions" key={`${remedy.executionId} ${remedy.call}`}>
@@ -137,7 +221,11 @@ function UnknownOutcomes({ reasons, executionId }: RemediesProps) {
           Idempotency key: <IdempotencyKey of={remedy.idempotencyKey} />
         </small>
       )}
-      <RemedyButtons of={remedy} callName={names?.[0] ?? remedy.name} />
+      <RemedyButtons
+        of={remedy}
+        callName={names?.[0] ?? remedy.name}
+        state={completed.has(remedy.callId) ? 'completed' : undefined}
+      />
     </li>
   ))
   return (
@@ -147,15 +235,24 @@ function UnknownOutcomes({ reasons, executionId }: RemediesProps) {
           <strong>{plural(reasons.length, 'call')} with an unknown outcome.</strong> Check in the external system
           whether the effect happened, and record the answer.
         </p>
-        <ul class="remedy">{lines.slice(0, maxShown)}</ul>
-        {lines.length > maxShown && (
-          <details>
-            <summary>{count(lines.length - maxShown)} more</summary>
-            <ul class="remedy">{lines.slice(maxShown)}</ul>
-          </details>
-        )}
+        <ShortList lines={lines} />
       </div>
     </Notice>
+  )
+}
+
+/** Shows the first lines, and collapses the others. */
+function ShortList({ lines }: { lines: ComponentChildren[] }) {
+  return (
+    <>
+      <ul class="remedy">{lines.slice(0, maxShown)}</ul>
+      {lines.length > maxShown && (
+        <details>
+          <summary>{count(lines.length - maxShown)} more</summary>
+          <ul class="remedy">{lines.slice(maxShown)}</ul>
+        </details>
+      )}
+    </>
   )
 }
 

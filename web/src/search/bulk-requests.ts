@@ -4,14 +4,14 @@ import { call, hasFeature } from '../api/call'
 import { CallError } from '../api/request'
 import type { BulkExecutionsRequest, BulkResult, Execution, ListExecutionsRequest } from '../api/types'
 import { millis } from '../format'
+import { finishedKeyedChildren } from '../forward/keyed-children'
 import type { Targets } from './bulk-buttons'
+import { maxIdsInQuery } from './links'
 
 /** The number of executions that one request accepts. */
 const batchSize = 1000
 /** Limits the executions of one dry run, because they stay in memory until the user confirms it. */
 const maxPreviewed = 100_000
-/** The number of IDs that fit into the text of a query. */
-const maxIdsInQuery = 250
 /** These operations take parents before their children, because the end of a child would fail its parent. */
 const oldestFirst: BulkExecutionsRequest['verb'][] = ['CANCEL', 'TERMINATE', 'DELETE']
 
@@ -63,8 +63,8 @@ async function send(batch: Item[], request: BulkExecutionsRequest): Promise<Item
   if (!batch.length) return []
   const { results = [] } = await call('Execution.Bulk', {
     ...request,
-    // A second request would interrupt the clean-up of a function that has caught the first one.
-    once: request.verb === 'CANCEL' && (await hasFeature('cancel_once')),
+    // A second request would interrupt the clean-up of a function that has caught the first one. A final one is safe to repeat.
+    once: request.verb === 'CANCEL' && !request.final && (await hasFeature('cancel_once')),
     executionIds: idsOf(batch),
     confirm: Object.fromEntries(batch.filter(needsConfirmation).map((r) => [r.executionId!, r.plan!.digest!])),
   })
@@ -100,6 +100,8 @@ export interface Preview {
   query?: string
   /** Set if more executions may match. */
   rest?: Bookmark
+  /** For a deletion: the IDs of the keyed children whose work a later call could repeat. */
+  keyedChildren: string[]
 }
 
 const classicError = { message: 'The execution is not forward-only. Open it to retry it.' }
@@ -110,7 +112,7 @@ export async function dryRun(
   request: BulkExecutionsRequest,
   onPage: (preview: Preview) => boolean,
 ): Promise<Preview> {
-  const preview: Preview = { items: [], total: 0, rest: from }
+  const preview: Preview = { items: [], total: 0, rest: from, keyedChildren: [] }
   const isFirstPart = !from.cursor
   while (preview.rest && preview.items.length < maxPreviewed) {
     const { found, ...page } = Array.isArray(targets)
@@ -123,6 +125,7 @@ export async function dryRun(
     for (let i = 0; i < included.length; i += batchSize)
       preview.items.push(...(await send(included.slice(i, i + batchSize), { ...request, dryRun: true })))
     preview.items.push(...all.filter((item) => !isIncluded(item)).map((item) => ({ ...item, error: classicError })))
+    if (request.verb === 'DELETE') preview.keyedChildren.push(...(await finishedKeyedChildren(found)))
     if (!onPage(preview)) break
   }
   return preview

@@ -1,11 +1,13 @@
 // The dialog of a bulk action. The action applies only to the executions of its dry run, and ignores later matches.
 import { useLayoutEffect, useMemo, useReducer, useState } from 'preact/hooks'
+import { hasFeature } from '../api/call'
 import { once, refresh, useLive } from '../api/live'
 import type { BulkResult } from '../api/types'
 import { buildField } from '../deployment/field'
 import { otherWarning, Plan } from '../execution/plan'
 import { cancelEffect, plainVerbs, reusedKeyEffect } from '../execution/verbs'
 import { count, plural } from '../format'
+import { finalField } from '../forward/final'
 import { retryEffect } from '../forward/retry'
 import { Button, reasonField } from '../ui/action'
 import { AdvisedText, withCode } from '../ui/advice'
@@ -31,8 +33,9 @@ interface BulkProps {
   onDone?: () => void
 }
 
-function effectOf(verb: BulkVerb, hasClassic: boolean, hasForward: boolean): string {
-  if (verb === 'Cancel') return `${cancelEffect} An execution that is already canceled gets no second request.`
+function effectOf(verb: BulkVerb, hasClassic: boolean, hasForward: boolean, final: boolean): string {
+  if (verb === 'Cancel')
+    return final ? cancelEffect : `${cancelEffect} An execution that is already canceled gets no second request.`
   if (verb === 'Delete' && hasForward) return `${plainVerbs.Delete} ${reusedKeyEffect}`
   if (verb === 'Terminate') return `${plainVerbs.Terminate} Compensations do not run.`
   if (verb !== 'Retry') return plainVerbs[verb]
@@ -51,8 +54,10 @@ function Part(props: BulkProps & { from: Bookmark; onNext: (from: Bookmark) => v
   const verb = label.toUpperCase() as Uppercase<BulkVerb>
   // This outlasts the dry run, so that the build field stays while a new choice is checked.
   const [hasClassic, setHasClassic] = useState(!!initialBuild)
+  // The dry run decides whether "Final" is offered and preselected.
+  const [finalOption, setFinalOption] = useState<{ preselected: boolean }>()
   const {
-    values: { build = '', reason },
+    values: { build = '', reason, final: finalValue },
     inputs,
     requestId,
   } = useFields({
@@ -60,22 +65,29 @@ function Part(props: BulkProps & { from: Bookmark; onNext: (from: Bookmark) => v
       (label === 'Retry' || label === 'Restart') && {
         build: { ...buildField({}, label === 'Restart'), initial: initialBuild },
       }),
+    ...(finalOption && { final: finalField(finalOption.preselected) }),
     ...(label !== 'Delete' && { reason: reasonField }),
   })
+  const final = !!finalValue
   const [checked, setChecked] = useState({ done: 0, total: 0 })
   // A dry run ends when the dialog closes or the build changes.
   const wanted = useMemo(() => new AbortController(), [build])
   useLayoutEffect(() => () => wanted.abort(), [wanted])
   const preview = useLive(
-    () =>
-      dryRun(props, { verb, build }, ({ items, total }) => {
+    async () => {
+      const preview = await dryRun(props, { verb, build }, ({ items, total }) => {
         if (!wanted.signal.aborted) setChecked({ done: items.length, total })
         return !wanted.signal.aborted
-      }),
+      })
+      // A classic function may rely on a clean-up that is not shielded, so a mixed selection is not final by default.
+      if (label === 'Cancel' && (await hasFeature('cancel_final')))
+        setFinalOption({ preselected: preview.items.filter(isAccepted).every((item) => item.forwardOnly) })
+      return preview
+    },
     [build],
     once,
   )
-  const { items = [], rest } = preview.data ?? {}
+  const { items = [], rest, keyedChildren = [] } = preview.data ?? {}
   const hasForward = items.some((item) => item.forwardOnly)
   useLayoutEffect(() => {
     if (!forwardOnly && items.some((item) => !item.forwardOnly)) setHasClassic(true)
@@ -136,12 +148,12 @@ function Part(props: BulkProps & { from: Bookmark; onNext: (from: Bookmark) => v
   const safe = accepted.filter((result) => !isRisky(result))
   const chosen = includeRisky ? accepted : safe
   const query = chosen.length === accepted.length ? preview.data?.query : ''
-  const request = { verb, build, reason, requestId, requireConfirmation: chosen.some(({ plan }) => plan) }
-  const flags = { query, build, reason, once: label === 'Cancel' }
+  const request = { verb, build, final, reason, requestId, requireConfirmation: chosen.some(({ plan }) => plan) }
+  const flags = { query, build, reason, final, once: label === 'Cancel' && !final }
   const compensated = risky.filter(otherWarning).length
   return (
     <Form onSubmit={() => start(new Run(chosen, request))}>
-      <p class="description">This applies to each execution. {effectOf(label, hasClassic, hasForward)}</p>
+      <p class="description">This applies to each execution. {effectOf(label, hasClassic, hasForward, final)}</p>
       {!preview.data && !preview.error && <Bar label="Dry run: checked" {...checked} />}
       <Failure error={preview.error} />
       {preview.data && (
@@ -171,6 +183,7 @@ function Part(props: BulkProps & { from: Bookmark; onNext: (from: Bookmark) => v
             </>
           )}
           <Notes results={accepted.filter(hasNote)} />
+          <KeyedChildren ids={keyedChildren} />
           <Refused results={refused} />
           {!chosen.length && nextPart}
         </>
@@ -289,6 +302,20 @@ function Notes({ results }: { results: BulkResult[] }) {
         </Notice>
       )}
     </>
+  )
+}
+
+function KeyedChildren({ ids }: { ids: string[] }) {
+  if (!ids.length) return null
+  return (
+    <Notice tone="warn">
+      <strong>
+        The selection has {count(ids.length)} keyed {ids.length === 1 ? 'child' : 'children'}.
+      </strong>{' '}
+      After the deletion, the next call with such a key does the work again. To allow a new attempt of a failed child
+      safely, keep it, and follow the advice on its page.
+      <Links to={ids.map((executionId) => ({ executionId }))} />
+    </Notice>
   )
 }
 

@@ -41,6 +41,7 @@ export const executionFields = (definitions: string[]): Vocabulary => ({
   differentInputs: [],
   remainingEffects: [],
   undeliveredCalls: [],
+  caughtCancellations: [],
   build: [],
 })
 

@@ -27,3 +27,6 @@ export const entityHref = (type?: string, key?: string): string => href(['entiti
 export const executionOf = (taskId: string): string => taskId.slice(0, -8) + '00000000'
 
 export const taskHref = (task = ''): string => href(['executions', executionOf(task)], { task })
+
+/** The number of IDs that fit into the text of a query. */
+export const maxIdsInQuery = 250

@@ -103,7 +103,9 @@ export function Input({ field, value, problem, onChange }: InputProps & { proble
       )
     switch (kind) {
       case 'checkbox':
-        return <input type="checkbox" checked={!!value} onChange={() => onChange(value ? '' : 'true')} />
+        return (
+          <input type="checkbox" required={required} checked={!!value} onChange={() => onChange(value ? '' : 'true')} />
+        )
       case 'code':
         return <textarea {...common} rows={Math.min(16, value.split('\n').length + 2)} spellcheck={false} />
       case 'number':
