@@ -195,13 +195,16 @@ func (c *Context) checkInputFields(input string, t reflect.Type, decodeErr error
 	if declared.text != "" && slices.ContainsFunc(origins, func(origin any) bool { return !reflect.DeepEqual(origin, declared.tree) }) && (history == "" || decodeErr != nil) {
 		changes = declared.compare(parseExact(text), origins, c.forwardOnly())
 	}
+	compared := compareWithHistory(text, t, history, true)
 	if history != "" {
-		changes.fieldNames = compareWithHistory(text, t, history, true).fieldNames
+		changes.fieldNames = compared.fieldNames
 	}
 	var problem string
 	switch {
 	case len(changes.unknown) > 0:
 		problem = describeRename(changes.fieldNames)
+	case compared.loss() != "":
+		problem = compared.loss()
 	case decodeErr != nil && changes.incompatible:
 		problem = fmt.Sprintf("%v; accept the old input, or roll back", decodeErr)
 	default:

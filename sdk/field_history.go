@@ -2,6 +2,7 @@ package pawl
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"reflect"
@@ -183,6 +184,14 @@ func (x fieldComparison) renamed() string {
 	return describeRename(x.fieldNames)
 }
 
+// loss describes the fields of later code that the reader must not drop, or returns "".
+func (x fieldComparison) loss() string {
+	if len(x.newer) == 0 || x.history.acceptsLoss {
+		return ""
+	}
+	return fmt.Sprintf("newer code has written the argument %s, which this worker would drop; deploy the newer code", listNames(x.newer))
+}
+
 func describeRename(n fieldNames) string {
 	return fmt.Sprintf("this code does not know the field %s, and %s is missing; %s", listNames(n.unknown), listNames(n.missing), renameAdvice)
 }
@@ -232,8 +241,8 @@ func checkStepInput(input string, t reflect.Type, history string) (string, error
 	switch {
 	case x.renamed() != "":
 		return "", fmt.Errorf("the arguments were written for other code: %s", x.renamed())
-	case len(x.newer) > 0 && !x.history.acceptsLoss:
-		return "", &outdatedError{fmt.Errorf("newer code has written the argument %s, which this worker would drop; deploy the newer code", listNames(x.newer))}
+	case x.loss() != "":
+		return "", &outdatedError{errors.New(x.loss())}
 	case x.remainder != nil:
 		return encodeValue(x.remainder, true)
 	}

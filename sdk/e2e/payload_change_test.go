@@ -67,6 +67,23 @@ var couponShop = pawl.NewDurable("coupon_shop", func(c *pawl.Context, coupon int
 	return pawl.RemoteStep[couponQuote, int]("bill").Call(c, couponQuote{storedQuote, coupon})
 })
 
+func pricing[T priced]() *pawl.Function[T, int] {
+	return pawl.NewDurable("pricing", func(_ *pawl.Context, q T) (int, error) { return q.price(), nil })
+}
+
+func TestOutdatedWorkerDeclinesANewInputField(t *testing.T) {
+	s := newSite(t, 1)
+	newer := pricing[couponQuote]()
+	s.deployed(pricing[quote]())()
+	s.deployed(newer)()
+	plain, accepted := start(s, newer, couponQuote{storedQuote, 0}), start(s, newer, couponQuote{storedQuote, 100})
+	s.deployed(pricing[quote]())
+	s.wantNumber(plain, 500)
+	s.untilStall(accepted, "newer code has written the argument coupon")
+	testwait.Until(t, "the resolution", func() bool { return accepted.Resolve(s.ctx, "$function", pawl.ResolveAgain()) == nil })
+	s.wantNumber(accepted, 500)
+}
+
 func TestOutdatedWorkerDeclinesANewArgument(t *testing.T) {
 	s := newSite(t, 1)
 	s.deployed(couponShop)
