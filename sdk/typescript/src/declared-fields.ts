@@ -29,8 +29,10 @@ interface Level {
   fields?: Record<string, unknown> | undefined
   open?: boolean
   element?: unknown
-  /** Returns the input that is equivalent to an absent field. */
+  /** Returns the input that is equivalent to an absent field. It is unset for a factory that may have a side effect. */
   getDefault?: (() => unknown) | undefined
+  /** getDefault may still call such a factory, because Zod 4 hides whether the default is one. */
+  mayCallFactory?: boolean
   /** The schema may return another value than it has received. */
   converts?: boolean
 }
@@ -47,6 +49,9 @@ interface Definition {
 
 /** These wrappers require a value. */
 const transparentTypes = ['nullable', 'readonly', 'pipe', 'pipeline', 'effects', 'branded', 'nonoptional']
+
+/** Matches an arrow function that returns a literal or a variable, without a call, an operator or an assignment. */
+const plainFactory = /^\(\)\s*=>\s*\(?(?:(?!\b(?:new|delete)\b)[\w$\s,:[\]{}]|[.-]\d|'[^'\\]*'|"[^"\\]*"|![01])*\)?$/
 
 /** Returns the declaration of an input as JSON, or an empty string if it is unknown. */
 export function inputFieldsOf(schema: Schema | undefined): string {
@@ -160,7 +165,8 @@ export function schemaLevel(schema: unknown): Level {
   if (inner) {
     const level = schemaLevel(inner)
     if (transparentTypes.includes(type)) return type === 'pipe' ? { ...level, converts: true } : level
-    return { ...level, optional: true, getDefault: defaultOf(type, def, level, node._zod !== undefined) }
+    const isZod4 = node._zod !== undefined
+    return { ...level, optional: true, getDefault: defaultOf(type, def, level, isZod4), mayCallFactory: isZod4 }
   }
   if (type === 'array') return { type, element: def.element ?? def.item ?? def.type }
   if (type === 'record') return { type, element: def.valueType ?? def.value }
@@ -178,9 +184,13 @@ function defaultOf(type: string, def: Definition, inner: Level, isZod4: boolean)
     if (type === 'prefault' || (type === 'default' && !inner.converts)) return () => def.defaultValue
     return type === 'optional' ? inner.getDefault : undefined
   }
-  if (type === 'default') return def.defaultValue as () => unknown
+  if (type === 'default') return withoutSideEffects(def.defaultValue) // Zod 3 wraps a constant in a function.
   if (!['optional', 'exact_optional', 'nullish'].includes(type)) return undefined
-  return typeof def.default === 'function' ? (def.default as () => unknown) : () => def.default
+  return typeof def.default === 'function' ? withoutSideEffects(def.default) : () => def.default
+}
+
+function withoutSideEffects(factory: unknown): Level['getDefault'] {
+  return typeof factory === 'function' && plainFactory.test(String(factory)) ? (factory as () => unknown) : undefined
 }
 
 /** Returns undefined if no origin differs from the declaration. */

@@ -4,6 +4,7 @@ import { looksLikeTime } from './defaults.js'
 import { parse, stringify } from './json.js'
 import { isObject, type Schema } from './payload.js'
 import { scope } from './replay/branch.js'
+import { installedAt } from './replay/global-clock.js'
 import type { PayloadFields } from './work-stream/messages.js'
 
 /** The server's limit for a declaration with defaults. A larger one loses them. */
@@ -19,7 +20,7 @@ export class PayloadType {
   readonly tree: Declaration | undefined
   /** The paths of all fields, such as `lines.cents`. */
   readonly paths = new Set<string>()
-  private detailed: unknown
+  private detailed: { tree: unknown; callsFactories: boolean } | undefined
 
   constructor(private readonly schema: Schema | undefined) {
     const text = inputFieldsOf(schema)
@@ -28,9 +29,17 @@ export class PayloadType {
     addPaths(this.paths, this.tree, '')
   }
 
-  /** The tree with the constant defaults. The first use evaluates them, and a default must not run as function code. */
+  /**
+   * The tree with the constant defaults. The first use evaluates them, and a default must not run as function code.
+   * A process without a forward-only function omits the defaults of Zod 4, because it must never call a factory.
+   */
   get withDefaults(): unknown {
-    return (this.detailed ??= scope.run(undefined, () => addDefaults(this.tree, this.schema)))
+    const callsFactories = installedAt !== undefined
+    if (this.detailed?.callsFactories !== callsFactories) {
+      const tree = scope.run(undefined, () => addDefaults(this.tree, this.schema, callsFactories))
+      this.detailed = { tree, callsFactories }
+    }
+    return this.detailed.tree
   }
 }
 
@@ -71,21 +80,22 @@ function addPaths(paths: Set<string>, declaration: Declaration | undefined, pref
   }
 }
 
-function addDefaults(declaration: Declaration | undefined, schema: unknown): unknown {
+function addDefaults(declaration: Declaration | undefined, schema: unknown, callsFactories: boolean): unknown {
   if (typeof declaration !== 'object') return declaration
   const { element, fields = {} } = schemaLevel(schema)
-  if (Array.isArray(declaration)) return [addDefaults(declaration[0], element)]
+  if (Array.isArray(declaration)) return [addDefaults(declaration[0], element, callsFactories)]
   const detailed: Record<string, unknown> = { ...declaration }
   for (const [name, field] of fieldsOf(declaration)) {
-    detailed[`${`?${name}` in declaration ? '?' : '!'}${name}`] = addDefaults(field, fields[name])
-    const constant = constantOf(schemaLevel(fields[name]).getDefault)
+    detailed[`${`?${name}` in declaration ? '?' : '!'}${name}`] = addDefaults(field, fields[name], callsFactories)
+    const { getDefault, mayCallFactory } = schemaLevel(fields[name])
+    const constant = (callsFactories || !mayCallFactory) && constantOf(getDefault)
     if (constant) detailed[`=${name}`] = parse(constant)
   }
   return detailed
 }
 
 /**
- * Returns the JSON of a default, or an empty string unless it is a small constant. Zod hides whether a function
+ * Returns the JSON of a default, or an empty string unless it is a small constant. Zod 4 hides whether a function
  * generates the default, so a value counts as generated if it varies or looks like a time.
  */
 function constantOf(getDefault: (() => unknown) | undefined): string {
