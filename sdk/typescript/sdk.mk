@@ -8,7 +8,7 @@ TS_CODE += cmd/pawl/scaffold/typescript test/upgrade/agents
 # The tested major versions of Node, oldest first. test/versions.test.ts compares them with package.json and the manual.
 NODE_VERSIONS = 20 22 24 25 26
 # These tests depend most on Node: on its promises, async context, timers, threads, HTTP/2, JSON and module loader.
-NODE_VERSION_TESTS = bundle bundled-libraries client clock combinators ending guards keepalive kit nondeterminism payload recorded-time replay serverless strict \
+NODE_VERSION_TESTS = bundle bundled-libraries client clock combinators date-libraries ending guards keepalive kit nondeterminism payload recorded-time replay serverless strict \
   transport wire work-stream worker
 # The Vercel AI SDK needs Node 22.
 NODE22 ?= $(CURDIR)/bin/node22/bin/node

@@ -10,6 +10,7 @@ import {
   describeError,
   Dropped,
   findCause,
+  isCanceled,
   messageOf,
   parseError,
   reasonOf,
@@ -302,7 +303,7 @@ export class Activation extends Machine {
         return void this.stall(`input of continueWith: ${messageOf(error)}`)
       }
     }
-    if (cause instanceof Canceled) return canceled
+    if (isCanceled(cause)) return canceled
     const bug = this.forwardOnly && findAggregatedBug(error)
     if (bug) return void this.stall(reasonOf(bug), 'bug', bug)
     if (cause && !failsFunction(error, this.forwardOnly) && this.signals.rejectTimeout(cause)) return undefined
@@ -326,6 +327,7 @@ export class Activation extends Machine {
       )
       const aware = this.bodyAwareOf === cancellation.count && !pending
       if (cancellation.halted.ended || !(aware || (drained && ending.case === 'return'))) ending = canceled
+      else if (aware) cancellation.checkEnd(this.target.location)
     }
     // A call in a finally block may fail after continueWith.
     if (this.forwardOnly && this.continues && (ending.case === 'return' || (ending.case === 'fail' && !this.cause))) {
@@ -375,6 +377,12 @@ export class Activation extends Machine {
     }
   }
 
+  /** Logs that a keyed call has received the error of an earlier execution, unless the run is a replay. */
+  warnOfEarlierError({ ref, earlierError }: CallRecord): void {
+    if (!earlierError || this.replaying) return
+    scope.run(undefined, () => this.logger.warn(`pawl: execution ${this.executionId}, call ${ref}: ${earlierError}`))
+  }
+
   private warnOfDrop(ref: string): void {
     const problem = `execution ${this.executionId} ends without waiting for ${ref}, which appears to have lost a Promise.race`
     scope.run(undefined, () => this.logger.warn(`pawl: ${problem}; await the call, or use pawl.race`))
@@ -412,13 +420,19 @@ function failure(error: unknown): FailedEnding {
 }
 
 /** Throws the error of a call that has not completed. */
-export function checkOutcome({ outcome, kind, ref, reason, output }: CallRecord): void {
-  if (outcome === Outcome.COMPLETED) return
+export function checkOutcome(record: CallRecord): void {
+  if (record.outcome === Outcome.COMPLETED) return
+  const error = errorOf(record)
+  if (record.earlierError) Object.defineProperty(error, 'earlierError', { value: record.earlierError, writable: true })
+  throw error
+}
+
+function errorOf({ outcome, kind, ref, reason, output }: CallRecord): CallError {
   const effects = remainingEffectsIn(output)
-  if (outcome === Outcome.CANCELED) throw new Canceled(ref, 'was canceled', reason, { type: 'Canceled' }, effects)
+  if (outcome === Outcome.CANCELED) return new Canceled(ref, 'was canceled', reason, { type: 'Canceled' }, effects)
   if (outcome === Outcome.TIMED_OUT) {
-    throw new (isWait(kind) ? TimedOut : StepFailed)(ref, 'timed out', reason, { type: 'TimedOut' }, effects)
+    return new (isWait(kind) ? TimedOut : StepFailed)(ref, 'timed out', reason, { type: 'TimedOut' }, effects)
   }
   const { message, ...details } = parseError(output, reason)
-  throw new StepFailed(ref, 'failed', message, details, effects)
+  return new StepFailed(ref, 'failed', message, details, effects)
 }

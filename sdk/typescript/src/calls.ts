@@ -16,7 +16,7 @@ import { Batch } from './replay/batch.js'
 import { BlockScope, type Branch, Call, type Closure, currentBranch, currentOrigin } from './replay/branch.js'
 import { type Future, scope, Slot } from './replay/branch.js'
 import { type CallRecord, isWait, startsExecution } from './replay/journal.js'
-import { Mismatch, RenamedField } from './replay/machine.js'
+import { Mismatch, RenamedField } from './replay/conversion-errors.js'
 import { declaredFunction, type Spec, spec } from './spec.js'
 import { Continuation } from './terminal-errors.js'
 
@@ -167,7 +167,9 @@ export function compensate<In>(step: Callable<In, unknown>, input: NoInfer<In>):
  * @throws `TypeError` outside a durable function.
  */
 export function canceled(): boolean {
-  return activation('pawl.canceled').cancellation.requested
+  const { cancellation } = activation('pawl.canceled')
+  cancellation.noteTest()
+  return cancellation.requested
 }
 
 /**
@@ -180,7 +182,7 @@ export function cancelSignal(): AbortSignal {
 }
 
 /**
- * Runs clean-up code. Only a forced cancellation or a time limit interrupts the calls that body makes.
+ * Runs clean-up code, also after a final cancellation. Only a forced cancellation or a time limit interrupts the calls that body makes.
  *
  * @param body - The code to protect from cancellation.
  * @returns The result of `body`.
@@ -300,6 +302,7 @@ export function invoke<Out>(target: Spec, kind: CallKind, input: unknown, closur
   const call = encodeCall(run, target, kind, input)
   if (!call) return new Slot(run)
   const result = (record: CallRecord) => {
+    run.warnOfEarlierError(record)
     if (kind === CallKind.START) return targetId(record)
     return convert(run, record, target.output, (error) => new Mismatch(record.ref, error), target)
   }

@@ -3,6 +3,7 @@ import { type Duration, toMillis } from './duration.js'
 import { parse, stringify } from './json.js'
 import { isObject } from './payload.js'
 import type { RemainingEffect } from './entity/remaining-effects.js'
+import { currentBranch } from './replay/branch.js'
 import { formatStack } from './stack.js'
 
 /** The limit for the data of an error, because every failed attempt stores it. */
@@ -86,6 +87,12 @@ export class Snooze extends Error {
  * function, the compensations run and the execution ends.
  */
 export class CallError extends Failure {
+  /**
+   * Empty, unless a call with a key has received the error of an earlier execution with that key. The text then names
+   * that execution, and the calls that prevent a new attempt.
+   */
+  declare readonly earlierError: string
+
   constructor(
     /** The call's reference name, such as charge__2. */
     readonly ref: string,
@@ -100,6 +107,9 @@ export class CallError extends Failure {
   }
 }
 
+// The property is not enumerable, so the JSON and the copies of an error stay the same.
+Object.defineProperty(CallError.prototype, 'earlierError', { value: '', writable: true, configurable: true })
+
 /** A step, task or child has no attempt left. */
 export class StepFailed extends CallError {}
 
@@ -110,8 +120,27 @@ export class TimedOut extends CallError {
   }
 }
 
-/** The cancellation of the execution has interrupted a call. Code that catches it can make further calls. */
-export class Canceled extends CallError {}
+/**
+ * The cancellation of the execution has interrupted a call. Code that catches it can make further calls, but only
+ * shielded ones if the cancellation is final. To handle a failure, test for {@link StepFailed} and rethrow other errors.
+ */
+export class Canceled extends CallError {
+  /** @internal */
+  static override [Symbol.hasInstance](value: unknown): boolean {
+    const matches = inherits(value, this)
+    if (matches) currentBranch()?.machine.cancellation.noteTest()
+    return matches
+  }
+}
+
+/** Like `instanceof Canceled`, but does not count as a test by the application. */
+export function isCanceled(value: unknown): value is Canceled {
+  return inherits(value, Canceled)
+}
+
+function inherits(value: unknown, type: object): boolean {
+  return Function.prototype[Symbol.hasInstance].call(type, value)
+}
 
 // A minifier renames classes, but these names are recorded as error types.
 for (const [name, type] of Object.entries({
@@ -153,7 +182,7 @@ export class Dropped extends Error {
 /** Returns the first error of a class among an error and its causes. */
 export function findCause<T>(error: unknown, type: abstract new (...args: never[]) => T): T | undefined {
   for (let depth = 0; error instanceof Error && depth < 16; depth++) {
-    if (error instanceof type) return error
+    if (inherits(error, type)) return error as T
     error = causeOf(error)
   }
   return undefined

@@ -79,7 +79,8 @@ export async function testKit(test?: TestContext, options: KitOptions = {}): Pro
 /**
  * A cluster with a worker. A stalled function fails the test, and so does a replay that makes other calls.
  * A call of a forward-only function fails the test once it is parked or has failed six times; see
- * {@link Kit.waitForStall}. A read of the system clock in a classic function only logs a warning.
+ * {@link Kit.waitForStall}. A read of the system clock in a classic function only logs a warning. So does a
+ * forward-only function that catches a cancellation and continues without testing for it.
  *
  * @remarks While the kit is open, it is the default cluster of new clients and workers, and of `start` and `run`.
  * Mocks, crashes and replay checks apply to all of its workers in this process. The kit's own worker serves only the
@@ -126,7 +127,8 @@ export class Kit {
     }
     this.repeats = new RepeatWatcher(this.client, (id, reason) => this.stalled(id, reason))
     this.stalls = new StallWatcher(this.client, (id, reason) => this.stalled(id, reason))
-    this.observer = new Observer({ replays: false, warn: (message) => (logger ?? console).warn(`pawl: ${message}`) })
+    const warn = (message: string) => (logger ?? console).warn(`pawl: ${message}`)
+    this.observer = new Observer({ replays: false, cancellations: true, warn })
     for (const declaration of serve ?? declared()) {
       for (const problem of aliasProblems(declaration[spec])) this.observer.report(declaration.name, problem)
     }

@@ -68,7 +68,7 @@ test('retry skips a step without retries, and resolve decides it', async (t) => 
   const run = await kit.start(payout, undefined)
   await kit.waitForStall(run)
   const [skipped] = await run.retryStalled()
-  assert.deepEqual([skipped?.call, skipped?.actions], ['wire', ['result', 'error', 'again']])
+  assert.deepEqual([skipped?.call, skipped?.actions], ['wire', ['result', 'error', 'again', 'not-happened']])
   for (const wrong of ['result', {}, { result: 1, error: '' }])
     await assert.rejects(run.resolve('wire', wrong as never), /must be \{ result \}/)
   await run.resolve('wire', { result: 'ignored' }, { dryRun: true })

@@ -59,6 +59,26 @@ for (const [kind, declareRead] of Object.entries(reads)) {
   })
 }
 
+test('an item gets the earlier error until an operator confirms that its read had no effect', async (t) => {
+  const lookUp = pawl.step('undeclared_read', () => 'account')
+  const { batch, refused, paid, errors, serve } = declareBatch('blocked', [lookUp, lookUp])
+  const logger = recorder()
+  const warnings = () => logger.lines.filter((line) => line.includes('undeclared_read'))
+  await work(t, { serve, logger }).ready
+  await kit.run(batch, undefined)
+  refused.clear()
+  const [first] = errors.splice(0)
+  assert.deepEqual([first?.earlierError, warnings()], ['', []])
+  assert.deepEqual(await kit.run(batch, undefined), ['b'])
+  assert.match(errors[0]?.earlierError ?? '', /undeclared_read/)
+  assert.deepEqual([String(errors[0]), { ...errors[0] }, warnings().length], [String(first), { ...first }, 1])
+
+  const child = await kit.client.find(pawl.remoteFn('blocked_settle'), 'march/b')
+  await assert.rejects(child.resolve('undeclared_read', 'not-happened'), pawl.PawlError)
+  await child.resolve('undeclared_read', 'not-happened', { confirmed: true })
+  assert.deepEqual([await kit.run(batch, undefined), paid], [[], ['a', 'b']])
+})
+
 for (const readOnly of [true, false]) {
   test(`a polling loop ${readOnly ? 'continues' : 'names readOnly'} after an outage`, async (t) => {
     let outages = 2

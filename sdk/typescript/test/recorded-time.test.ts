@@ -6,7 +6,7 @@ import { DrainItem_Status } from '../dist/esm/gen/drain_pb.js'
 import * as pawl from '../dist/esm/index.js'
 import { spec } from '../dist/esm/spec.js'
 import { testKit } from '../dist/esm/testing.js'
-import { productionHooks, recorder, work } from './support.js'
+import { gate, productionHooks, recorder, work } from './support.js'
 
 const NativeDate = Date
 const realNow = Date.now
@@ -18,6 +18,8 @@ const rental = pawl.durableFn('rental', async () => {
 })
 const { now } = Date
 class Stamp extends Date {}
+const Clock = Date
+const Type = Date
 
 const kit = await testKit(undefined, { serve: [], logger: recorder() })
 after(() => kit.close())
@@ -50,6 +52,41 @@ test('all forms of Date agree, and other code keeps the system clock', async (t)
   work(t, { serve: [forms, step, inline, classic] })
   assert.deepEqual(await kit.run(forms, undefined), [true, true, true])
   assert.ok(isRecent(Date.now()) && isRecent(+new Stamp()))
+})
+
+test('function code compares the native Date, and its aliases read recorded time', async (t) => {
+  const types = new Map<unknown, string>([[Date, 'date']])
+  const compares = pawl.durableFn('compares', async () => {
+    await pawl.sleep('30 days')
+    const [time, date, Local] = [Date.now(), new Date(), Date]
+    const { constructor } = date
+    const dates = [new Clock(), new Local(), new globalThis.Date(), Reflect.construct(Date, []) as Date]
+    dates.push(constructor === Date ? new Date() : new Date(0))
+    assert.deepEqual(dates.map(Number), Array(5).fill(time))
+    assert.ok(Date === constructor && constructor === Type && [String, Date, Number].includes(Type))
+    assert.deepEqual([types.get(Date), types.get(constructor)], ['date', 'date'])
+    switch (constructor) {
+      case Date:
+        return true
+    }
+  })
+  work(t, { serve: [compares] })
+  assert.equal(await kit.run(compares, undefined), true)
+  assert.ok(Type === NativeDate && Object.getOwnPropertyDescriptor(globalThis, 'Date')?.value === NativeDate)
+})
+
+test('code that continues while its function waits reads recorded time', async () => {
+  const { opened, open } = gate()
+  let time: Promise<number> | undefined
+  const waits = pawl.durableFn('waits', () => {
+    time = opened.then(() => +new Date())
+    return pawl.waitFor('end')
+  })
+  const history = { executionId: 'x', input: '{}', calls: [], known: 0, beganMillis: 7n }
+  const code = new Activation(waits[spec], history, { declares: () => true }, recorder())
+  await new Promise((idle) => code.run(idle))
+  open()
+  assert.equal(await time, 7)
 })
 
 for (const [mode, hooks] of Object.entries({ loaded: productionHooks, replayed: undefined })) {

@@ -109,6 +109,8 @@ export interface BulkOptions extends OperationOptions {
   build?: string
   /** See {@link Execution.cancel} and {@link Execution.delete}. */
   force?: boolean
+  /** See {@link Execution.cancel}. */
+  final?: boolean
   /** See {@link Execution.setVariables}. */
   append?: boolean
   /** See {@link Execution.upgrade}. */
@@ -293,6 +295,7 @@ export class Client {
     const steps = nameList('steps', options.steps)
     if (confirm || options.build || options.requireConfirmation || steps.length > 0)
       await requireFeature(this.connection, 'repairs', { signal })
+    if (options.final) await requireFeature(this.connection, 'cancel_final', { signal })
     const verb = Verb[operation.toUpperCase() as keyof typeof Verb]
     const request = { ...options, verb, input: input && encodeObject(input), output: output && encodeObject(output) }
     const errors = new Map<string, PawlError>()

@@ -255,13 +255,21 @@ export class Execution<Out = JsonObject> {
   }
 
   /**
-   * Requests a graceful cancellation. The execution runs its compensations and ends as TERMINATED.
+   * Requests a graceful cancellation. The execution runs its compensations and ends as TERMINATED, unless its code
+   * catches the cancellation and continues.
    *
-   * @param options - `force` also ends a function that is stalled or ignores the request.
-   * @throws {@link PawlError} with the code `conflict` if the execution has ended in another way.
+   * @param options - With `final`, the execution and its descendants can make only shielded calls, and compensate even
+   * if they return. `force` also ends a function that is stalled or ignores the request, but skips its clean-up code.
+   * @throws {@link PawlError} with the code `conflict` if the execution has ended in another way, or `unimplemented` if
+   * the cluster does not support `final`.
    */
-  async cancel(options: OperationOptions & { force?: boolean } = {}): Promise<void> {
-    await this.api.cancel({ ...this.request(options), force: options.force }, options)
+  async cancel(options: OperationOptions & { final?: boolean; force?: boolean } = {}): Promise<void> {
+    const { final, force } = options
+    if (final) {
+      refuseInFunction({ name: 'Cancel' })
+      await requireFeature(this.client.connection, 'cancel_final', options)
+    }
+    await this.api.cancel({ ...this.request(options), final, force }, options)
   }
 
   /** Returns the first 1,000 compensations that have failed or did not run. */
@@ -364,19 +372,23 @@ export class Execution<Out = JsonObject> {
    *
    * @param call - The `callId` of a {@link Remedy}, the id of one of the call's tasks, or a reference name in the
    * current round, such as `charge__2`.
-   * @param options - `dryRun` only checks the request.
-   * @throws {@link PawlError} with the code `conflict` if a worker is running the call, or if the decision does not apply.
+   * @param options - `dryRun` only checks the request. `confirmed` is required to record `'not-happened'` for a step
+   * that has completed, so that the next call with the key of its failed execution runs the step again.
+   * @throws {@link PawlError} with the code `conflict` if the decision does not apply. Only `'abandon'` applies while a
+   * worker is running the call.
    * @throws `TypeError` if the resolution or an option is invalid.
    */
   async resolve(
     call: string,
     resolution: Resolution,
-    options: OperationOptions & { dryRun?: boolean } = {},
+    options: OperationOptions & { dryRun?: boolean; confirmed?: boolean } = {},
   ): Promise<void> {
     refuseInFunction({ name: 'Resolve' })
-    checkKeys(options, ['dryRun', 'reason', 'signal'])
-    const request = { ...this.request(options), call, dryRun: options.dryRun, ...encodeResolution(resolution) }
-    await requireFeature(this.client.connection, 'forward_only', options)
+    checkKeys(options, ['confirmed', 'dryRun', 'reason', 'signal'])
+    const { dryRun, confirmed } = options
+    const request = { ...this.request(options), call, dryRun, confirmed, ...encodeResolution(resolution) }
+    const feature = confirmed || resolution === 'abandon' ? 'stall_exits' : 'forward_only'
+    await requireFeature(this.client.connection, feature, options)
     const { position, warning, resultProblem } = await this.api.resolve(request, options)
     const { namespace } = this.client.connection.settings
     this.repaired({ position: position || this.position, warning: withNamespaceFlag(warning, namespace) })

@@ -33,6 +33,11 @@ export interface ExecutionInfo {
   forwardOnly?: boolean
   /** True if a cancellation has ended the execution, and no compensation has failed or remains. Otherwise absent. */
   canceled?: boolean
+  /**
+   * The number of cancellations after which a forward-only function has made an unshielded call, returned or continued.
+   * It is absent if there are none.
+   */
+  caughtCancellations?: number
   /** The code of the function, or of one of its steps, cannot continue until it is fixed. */
   stalled: boolean
   /** The error that stalls the execution, or an empty string. */
@@ -133,6 +138,7 @@ export function executionInfo(e: Execution): ExecutionInfo {
     ...(e.build && { build: e.build }),
     ...(e.forwardOnly && { forwardOnly: true }),
     ...(e.canceled && { canceled: true }),
+    ...(e.caughtCancellations > 0 && { caughtCancellations: e.caughtCancellations }),
     context: e.context,
     ...health,
     ...{ unknownOutcomes, assumedRetries, differentInputs, uncertainCalls },

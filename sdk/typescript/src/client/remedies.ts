@@ -13,9 +13,12 @@ import type { JsonObject } from '../types.js'
  * - `{ error }` fails a waiting call with this message, or with its last error if the message is empty.
  * - `'again'` runs a waiting call again, with its idempotency key.
  * - `'happened'` and `'not-happened'` record the outcome of a call that the function no longer waits for.
+ * - `'not-happened'` also parks a failing step, and lets the function correct its arguments.
  * - `'new-work'` runs a call although an equal call before `continueWith` has had its effect.
+ * - `'abandon'` ends a running attempt as if its worker were lost. A retry has the same idempotency key.
  */
-export type Resolution = { result: unknown } | { error: string } | 'again' | 'happened' | 'not-happened' | 'new-work'
+export type Resolution =
+  { result: unknown } | { error: string } | 'again' | 'happened' | 'not-happened' | 'new-work' | 'abandon'
 
 /** A stall or an unknown outcome in a forward-only execution, with the operations that apply to it. */
 export interface Remedy {
@@ -40,7 +43,7 @@ export interface Remedy {
   /** Whether {@link Execution.retry} continues this work. */
   retry: boolean
   /** The kinds of {@link Resolution} that the call accepts. */
-  actions: ('result' | 'error' | 'again' | 'happened' | 'not-happened' | 'new-work')[]
+  actions: ('result' | 'error' | 'again' | 'happened' | 'not-happened' | 'new-work' | 'abandon')[]
   /** The idempotency key of a step. */
   idempotencyKey: string
   /** The last error, with its `type`, `message` and `stack` if they are known. */
@@ -54,6 +57,7 @@ const actions = new Map<Remedy['actions'][number], Action>([
   ['happened', Action.HAPPENED],
   ['not-happened', Action.NOT_HAPPENED],
   ['new-work', Action.NEW_WORK],
+  ['abandon', Action.ABANDON],
 ])
 
 export function remedyOf(reason: WaitReason): Remedy | undefined {
@@ -82,6 +86,6 @@ export function encodeResolution(resolution: Resolution): { action: Action; resu
   }
   throw new TypeError(
     `the resolution is ${inspect(resolution, { depth: -1 })}, but must be { result }, { error } with a message, ` +
-      "'again', 'happened', 'not-happened' or 'new-work'",
+      "'again', 'happened', 'not-happened', 'new-work' or 'abandon'",
   )
 }

@@ -30,6 +30,8 @@ const optionalFields = [
   'sameAs',
   'arrival',
   'deliverAt',
+  'notHappened',
+  'earlierError',
 ] as const
 const emptyLevel: Level = { id: 0, openedAfter: 0, item: 0, items: 0, startedAfter: 0 }
 

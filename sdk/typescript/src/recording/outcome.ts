@@ -54,7 +54,9 @@ export class ReplayOutcome {
     this.result = ending?.case === 'return' ? decode(ending.value.output, {}) : undefined
     this.reason = stalled || reason.startsWith('input: ') ? reason + maskingHint(run) : reason
     this.newCalls = run.made
-      .filter(({ slot }) => !isLoaded(slot.record) && !isInstant(slot.call.kind) && !run.isLive(slot))
+      .filter(
+        ({ slot }) => (slot.corrects || !isLoaded(slot.record)) && !isInstant(slot.call.kind) && !run.isLive(slot),
+      )
       .map(({ slot: { record }, input }) => ({ ref: record.ref, name: record.name, input: decode(input, {}) }))
     this.differences = stalled
       ? [`the function stalls: ${this.reason}`, ...changedCalls(run)]
@@ -95,6 +97,8 @@ function* changedCalls(run: OfflineRun): Generator<string> {
       if (ran) unregistered.delete(ran)
       else if ((observable || !isInstant(kind)) && !(partial && afterEnd))
         yield `the function makes the new call ${ref}`
+    } else if (slot.corrects) {
+      yield `the function corrects the arguments of ${call.replaces}`
     } else if (kind === CallKind.SLEEP) {
       if (slot.byPlace) yield `the call ${ref} has another duration or deadline`
     } else if (kind === CallKind.REPLY || (kind !== CallKind.VALUE && call.digest !== record.digest && input)) {

@@ -1,4 +1,4 @@
-import { CallError, Canceled, findCause } from '../errors.js'
+import { CallError, findCause, isCanceled } from '../errors.js'
 import { Slot } from './branch.js'
 import { LazyMap, LazyWeakMap } from './lazy.js'
 
@@ -67,7 +67,7 @@ export class BatchFailures {
     for (const batch of batches) {
       for (const outcome of batch) {
         const cause = findCause(outcome instanceof Slot ? unhandledError(outcome) : outcome, CallError)
-        if (!cause || cause instanceof Canceled) continue
+        if (!cause || isCanceled(cause)) continue
         errors.add(cause)
         for (const nested of this.suppressed.get(cause) ?? []) batches.add(nested)
       }

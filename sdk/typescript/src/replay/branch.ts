@@ -178,6 +178,8 @@ export class Call<T = unknown> extends Slot<T> {
   record!: CallRecord
   /** The record has other arguments. */
   byPlace = false
+  /** The call replaces a recorded step that had wrong arguments and no effect. */
+  corrects = false
   /** Names the first field in which the record differs, if its arguments are known. */
   changedField = ''
   /** The call was matched by place, and its input contains the handle of a callback. */

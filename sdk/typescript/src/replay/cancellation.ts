@@ -1,8 +1,12 @@
 import { Canceled, Dropped, findCause } from '../errors.js'
-import { type Call, currentShield, scope, Slot } from './branch.js'
+import { callingLine } from '../stack.js'
+import { type Call, currentBranch, currentShield, scope, Slot } from './branch.js'
 import { type CallRecord, isEffect, isInstant } from './journal.js'
 import { LazyWeakSet } from './lazy.js'
 import type { Machine } from './machine.js'
+
+/** Matches code that recognizes a cancellation by the name, type or outcome of its error. */
+const canceledLiteral = /['"`](?:Canceled|was canceled)['"`]/
 
 /**
  * Holds the state of the cancellations that a run has delivered. A path is aware of a cancellation once it has
@@ -16,6 +20,10 @@ export class Cancellation {
   /** Ends when the function must end as canceled, whatever its code does. */
   readonly halted: Slot
   private error: Canceled | undefined
+  /** The number of cancellations that the code has tested for, or that have caused a warning. */
+  private tested = 0
+  /** The reference name of the call that was interrupted last. */
+  private interruptedRef = ''
   private readonly effectErrors = new LazyWeakSet<Canceled>()
   private controller: AbortController | undefined
   private abort: (() => void) | undefined
@@ -52,6 +60,22 @@ export class Cancellation {
     this.machine.rejections.watchTurn()
   }
 
+  /** Notes that the application has tested for the latest cancellation, so it continues deliberately. */
+  noteTest(): void {
+    this.tested = this.count
+  }
+
+  /** Warns in the test kit if code that has received a cancellation makes an unshielded call without a test for it. */
+  checkCall({ awareOf, call }: Call): void {
+    if (awareOf <= this.tested || call.shielded || isInstant(call.kind) || currentBranch()?.canceled) return
+    this.warnOfIgnored(() => `calls ${call.name}${at(callingLine())}`)
+  }
+
+  /** Like checkCall, for a function that returns or continues. location is that of its declaration. */
+  checkEnd(location = ''): void {
+    if (this.tested < this.count) this.warnOfIgnored(() => `returns from the code that is declared${at(location)}`)
+  }
+
   /** Throws Canceled in unshielded code after a cancellation, even if the code has caught it before. */
   throwIfRequested(): void {
     if (!this.error || currentShield()) return
@@ -77,6 +101,7 @@ export class Cancellation {
   errorFor(slot: Call, error: Canceled): Error {
     slot.canceledBy = this.count
     if (this.machine.settlement.isEnding(slot)) return new Dropped()
+    this.interruptedRef = slot.record.ref
     if (isEffect(slot.call.kind)) this.effectErrors.add(error)
     this.request(error) // A protocol 1 cancellation has no record.
     return error
@@ -93,4 +118,22 @@ export class Cancellation {
     this.error = error
     this.abort?.()
   }
+
+  private warnOfIgnored(describeAction: () => string): void {
+    const { forwardOnly, config } = this.machine
+    this.noteTest()
+    // Code that uses pawl.cancelSignal can test for the cancellation without the SDK's knowledge.
+    if (!forwardOnly || !config.observer?.reportsCancellations || this.controller) return
+    if (canceledLiteral.test(String(config.body))) return
+    config.observer.report(
+      config.name,
+      `the function catches the cancellation${this.interruptedRef && ` of ${this.interruptedRef}`} without testing for it, ` +
+        `and then ${describeAction()}; rethrow every error that is not a StepFailed, move a clean-up into pawl.shield, ` +
+        'or test for pawl.Canceled',
+    )
+  }
+}
+
+function at(location: string): string {
+  return ` at ${location || 'an unknown line'}`
 }

@@ -5,7 +5,7 @@ import { parse } from '../json.js'
 import type { NewCall } from '../work-stream/messages.js'
 import { holdsSignal, stepKey } from './journal.js'
 import type { Machine } from './machine.js'
-import { guardPrefix, isOrdered } from './records.js'
+import { isOrdered, keepsOldCode } from './records.js'
 
 /**
  * Describes the differences between a run and its records, without any payload. The run needs the option trace.
@@ -15,9 +15,8 @@ export function* differences(run: Machine, mayContinue: boolean): Generator<stri
   const { records, outbox, faultKind } = run
   if (faultKind === 'bug') yield 'the function stalls'
   const missing = records.loaded.find((r) => !r.slot && !r.undecided && !(r.afterFailure && r.handler))
-  for (const { kind, name, input } of addedCalls(run, mayContinue && !missing)) {
-    const keepsOldCode = kind === CallKind.VALUE && name.startsWith(guardPrefix) && input.includes('false')
-    if (!keepsOldCode) yield `the function makes the new call ${name}`
+  for (const call of addedCalls(run, mayContinue && !missing)) {
+    if (!keepsOldCode(call)) yield `the function makes the new call ${call.name}`
   }
   yield* changedCalls(run, mayContinue)
   if (missing) {
@@ -44,7 +43,7 @@ function* changedCalls({ records }: Machine, mayContinue: boolean): Generator<st
     const { slot, name } = record
     if (!slot) continue
     const { call, serial } = slot
-    if (call.digest !== record.digest) yield `the call ${name} has other arguments`
+    if (call.digest !== record.digest || slot.corrects) yield `the call ${name} has other arguments`
     const sameCompensation = (call.compensatedBy ?? '') === record.compensatedBy
     if (call.name !== name || !sameCompensation || !call.inline !== !record.inline || stepKey(call) !== stepKey(record))
       yield `the call ${name} has other options`

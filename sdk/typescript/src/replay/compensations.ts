@@ -58,12 +58,13 @@ export class Compensations {
 
   /** Returns the reason for a stall if a new registration may double a compensation, or undo the wrong amount. */
   verify({ call, serial, options: { source } }: Call, previous: CallRecord | undefined): string | undefined {
-    const { records, config } = this.machine
+    const { records, config, forwardOnly } = this.machine
     const replaced = records.registrations.get(previous)?.firstUnused()
     if (replaced) {
+      const both = forwardOnly ? 'guard the change with pawl.since' : `${addDropped(replaced)} if both should run`
       return (
         `the function registers ${call.name} in place of the recorded ${replaced.ref}, so both would run; ` +
-        `add { was: ['${replaced.name}'] } to the new step, or ${addDropped(replaced)} if both should run`
+        `add { was: ['${replaced.name}'] } to the new step, or ${both}`
       )
     }
     if (source?.byPlace && !hasScalarsOf(call.input, [source.record.output, config.input])) {

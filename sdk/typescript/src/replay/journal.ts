@@ -107,7 +107,8 @@ export class Journal {
       const result = { id, entry, outcome, output, reason, request, unvalidated, unknownOutcome, refused, sameAs }
       const { arrival, overtaken, endedMillis, clockMillis, resultHistory, keepsSignal } = call
       const details = { arrival, overtaken, endedMillis, clockMillis, resultHistory, keepsSignal }
-      if (record) this.close(Object.assign(record, result, details))
+      const { notHappened, earlierError } = call
+      if (record) this.close(Object.assign(record, result, details, { notHappened, earlierError }))
       else if (call.kind === CallKind.CANCELLATION) this.push(call)
       this.arrive(entry)
     }

@@ -1,6 +1,6 @@
 // Runs the code of a durable function against its recorded calls, without I/O.
 // docs/internals/protocol.md specifies the rules.
-import { BadSignal, Canceled, Dropped, findCause, messageOf, reasonOf, StepFailed } from '../errors.js'
+import { BadSignal, Canceled, Dropped, findCause, isCanceled, reasonOf, StepFailed } from '../errors.js'
 import { CallKind, CallNote_Kind, FunctionRules, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
 import { callingLine } from '../stack.js'
 import type { Ending, NewCall } from '../work-stream/messages.js'
@@ -16,7 +16,9 @@ import { BranchTracker, type Origin } from './branch-tracker.js'
 import { Cancellation } from './cancellation.js'
 import { CollectedErrors } from './collected-errors.js'
 import { Compensations } from './compensations.js'
-import { installClock } from './global-clock.js'
+import { Mismatch, RenamedField } from './conversion-errors.js'
+import { replaceRecord } from './corrections.js'
+import { recordClockDuring, startRecordingClock } from './global-clock.js'
 import {
   type CallRecord,
   deliveryEntry,
@@ -178,7 +180,7 @@ export class Machine {
     if (config.strict) installGuards()
     this.forwardOnly = config.rules === FunctionRules.V0_6
     if (this.forwardOnly) {
-      installClock()
+      startRecordingClock()
       this.clock = new RecordedClock(this)
     }
     this.journal = new Journal(known)
@@ -291,6 +293,7 @@ export class Machine {
     const slot = new Call<T>(this, call, options)
     this.adopt(slot)
     this.branches.label(slot)
+    this.cancellation.checkCall(slot)
     if (!this.match(slot)) return new Slot(this)
     // Steps are too frequent for a stack trace.
     if (this.forwardOnly && !instant && call.kind !== CallKind.STEP && slot.record.unsent) call.location = callingLine()
@@ -476,13 +479,15 @@ export class Machine {
     }
     const { key, strict, conflict } = slot.call
     const refused = key && strict && !conflict && (!record || slot.byPlace) && this.records.findRefused(slot.call)
-    if (refused) record = refusedJoin(refused)
+    if (refused) record = refusedJoin(refused, this.forwardOnly)
     if (typeof record === 'string') {
       this.stall(record, 'mismatch')
       if (record === missingInputs) this.faultKind = 'missing inputs'
     } else if (!record) {
       this.add(slot)
       this.matcher.added(slot.call)
+    } else if (slot.corrects) {
+      this.add(slot, record.ref + againSuffix, record)
     } else {
       const revoked = record.slot
       this.bind(slot, record)
@@ -507,14 +512,15 @@ export class Machine {
     if (record.kind !== CallKind.VALUE || record.name !== defaultsName) this.trace?.set(record.ref, { ...slot.call })
   }
 
-  /** Creates the record of a new call, and queues the call. */
-  private add(slot: Call, ref = this.records.takeRef(slot.call, slot.options.refTag)): void {
+  /** Creates the record of a new call, and queues the call. A correction takes the place of the record wrong. */
+  private add(slot: Call, ref = this.records.takeRef(slot.call, slot.options.refTag), wrong?: CallRecord): void {
     const { call } = slot
     const { kind, name, digest, compensatedBy } = call
     const instant = isInstant(kind)
     const outcome = instant ? Outcome.COMPLETED : Outcome.OPEN
     const output = instant ? call.input : ''
-    const record = { id: 0, ref, kind, name, digest, outcome, entry: 0, output, reason: '', compensatedBy }
+    const fields = { id: 0, ref, kind, name, digest, outcome, entry: 0, output, reason: '', compensatedBy }
+    const record = wrong ? replaceRecord(slot, wrong, fields) : fields
     call.ref = ref
     if (this.cancellation.interrupts(slot)) call.interrupted = true
     this.orphans.delete(slot)
@@ -650,8 +656,8 @@ export class Machine {
     clearTimeout(this.watchdog)
     this.watchdog = undefined
     if (this.rejections.endTurn()) return this.schedule()
-    const { observer } = this.config
-    if (!this.stopped && (observer ? observer.during(this, () => this.act()) : this.act())) {
+    const during = this.forwardOnly ? recordClockDuring : this.config.observer?.during
+    if (!this.stopped && (during ? during(() => this.act(), this) : this.act())) {
       this.ran = true
       return this.schedule()
     }
@@ -718,7 +724,7 @@ export class Machine {
     if (!holdsSignal(record)) this.clock?.advance(record)
     this.arrivals.trackDelivery(record)
     this.branches.beginTurn(slot?.origin)
-    if (record.refused) this.stallOnAmbiguity(refusedJoin(record))
+    if (record.refused) this.stallOnAmbiguity(refusedJoin(record, this.forwardOnly))
     if (!slot) this.cancellation.deliver(record)
     if (!slot || record.refused || slot.ended > 0 || this.settlement.withholds(slot)) return true
     this.matcher.delivered(record)
@@ -735,7 +741,7 @@ export class Machine {
       }
       this.acceptance.accept(slot)
       if (failed) this.batchFailures.noteFailure(value, record.entry)
-      this.finish(slot, failed, value instanceof Canceled ? this.cancellation.errorFor(slot, value) : value)
+      this.finish(slot, failed, isCanceled(value) ? this.cancellation.errorFor(slot, value) : value)
     }
     try {
       const value = slot.options.convert?.(record)
@@ -780,13 +786,3 @@ export const blocked =
   `the function blocked for ${blockMillis / 1000}s outside a step; ` +
   'it awaits a promise that does not come from Pawl, so move I/O and timers into a step. ' +
   'Do not share a lock or a limiter such as p-limit between executions, because a suspended function never releases it'
-
-/** A conversion throws Mismatch to stall the function, or to reject a payload that no worker has accepted yet. */
-export class Mismatch extends Error {
-  constructor(ref: string, cause: unknown) {
-    super(`the recorded result of ${ref} does not fit its type: ${messageOf(cause)}`, { cause })
-  }
-}
-
-/** A conversion throws RenamedField to stall the function without accepting or rejecting the payload. */
-export class RenamedField extends Error {}

@@ -2,6 +2,7 @@ import { CallKind } from '../gen/function_pb.js'
 import type { NewCall } from '../work-stream/messages.js'
 import { changedField, matchByDefaults, needsArguments } from './arguments.js'
 import type { Call } from './branch.js'
+import { correctableRecord } from './corrections.js'
 import { type CallRecord, isEffect, isInstant, stepKey } from './journal.js'
 import { LazySet } from './lazy.js'
 import { Reach } from './reach.js'
@@ -39,7 +40,8 @@ export class Matcher {
   }
 
   /**
-   * Returns the record of a call, undefined for a new call, or the reason for a stall.
+   * Returns the record of a call, undefined for a new call, or the reason for a stall. If it sets slot.corrects, the
+   * call must replace the record.
    *
    * If the record already has a slot, that match by place is revoked, and its call becomes new. Unchanged code
    * needs this after a rerun has deleted the record of one of several parallel calls.
@@ -47,7 +49,7 @@ export class Matcher {
   match(slot: Call): Loaded | string | undefined {
     const { call, options } = slot
     if (call.kind === CallKind.CALLBACK) this.handles.add(call.key)
-    let same, extended, outOfReach, candidate, taken
+    let same, extended, outOfReach, candidate, taken, wrong
     for (const name of [call.name, ...(options.was ?? [])]) {
       const group = this.records.group(call.kind, name)
       if (!group) continue
@@ -59,6 +61,7 @@ export class Matcher {
       const equal = this.byDigest(group, call)
       if (equal && this.isOutOfReach(equal, call)) outOfReach = older(outOfReach, equal)
       else same = older(same, equal)
+      wrong = older(wrong, correctableRecord(group, slot))
       candidate = older(candidate, this.byPlace(group, call.kind))
       taken = older(taken, group.taken.get(call.digest)?.[0])
     }
@@ -66,8 +69,12 @@ export class Matcher {
       same = extended
       same.digest = call.digest // The later checks treat the record as equal.
     }
+    if (wrong && !taken && same?.digest !== call.digest) {
+      slot.corrects = true
+      return this.use(wrong)
+    }
     if (same && stepKey(call) && same.digest !== call.digest)
-      return same.held ? changedRetry(same) : reusedKey(call, same)
+      return same.held ? changedRetry(same) : reusedKey(slot, same)
     if (taken?.slot && older(same, taken) === taken && isRevocable(taken.slot)) {
       taken.slot.byPlace = false
       taken.group.taken.get(call.digest)?.shift()

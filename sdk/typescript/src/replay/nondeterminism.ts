@@ -104,11 +104,14 @@ export function findCulprit(source: Source, wrapper: Callable, machine: Machine)
   return { frame, certain: !hasUnknownOwner(frame, machine.config.body) }
 }
 
-/** Reports whether the direct caller of a wrapper is a logger, a tracer or an unchecked module. */
-export function isCalledByTelemetry(wrapper: Callable): boolean {
-  return stackAbove(wrapper, 1)
-    .map(fileOf)
-    .some((file) => telemetry.test(file) || isUnchecked(file))
+/** Returns the file of a wrapper's direct caller, or an empty string. */
+export function callerFile(wrapper: Callable): string {
+  return stackAbove(wrapper, 1).map(fileOf).join()
+}
+
+/** Reports whether a file belongs to a logger, a tracer or an unchecked module. */
+export function isTelemetry(file: string): boolean {
+  return telemetry.test(file) || isUnchecked(file)
 }
 
 /** Describes the use of a source at a line, and the remedy. */
@@ -143,7 +146,8 @@ function lineOf(frame: Frame): string {
   return entry && 'originalSource' in entry ? `${entry.originalSource}:${entry.originalLine + 1}` : `${file}:${line}`
 }
 
-function stackAbove(callee: Callable, limit: number): Frame[] {
+/** Returns at most limit frames, starting with the caller of callee. */
+export function stackAbove(callee: Callable, limit: number): Frame[] {
   const saved = { prepareStackTrace: Reflect.get(Error, 'prepareStackTrace'), stackTraceLimit: Error.stackTraceLimit }
   const holder: { stack?: unknown } = {}
   try {

@@ -25,6 +25,8 @@ export interface ObserverOptions {
   replays: boolean
   /** Receives one warning for each line that reads the clock. Without it, the clock is ignored. */
   warn?: (message: string) => void
+  /** Whether to warn of a forward-only function that ignores a cancellation. */
+  cancellations?: boolean
 }
 
 /**
@@ -59,8 +61,12 @@ export class Observer {
     this.hook.enable()
   }
 
+  get reportsCancellations(): boolean {
+    return this.options.cancellations ?? false
+  }
+
   /** Observes the function code that a turn runs synchronously. */
-  during<T>(machine: Machine, turn: () => T): T {
+  readonly during = <T>(turn: () => T, machine: Machine): T => {
     const began = this.begin(machine)
     try {
       return turn()
@@ -87,7 +93,7 @@ export class Observer {
   }
 
   private begin(machine: Machine): boolean {
-    if (machine.forwardOnly) return false // Permanent wrappers cover all sources.
+    if (machine.forwardOnly) return false // The guards and the recorded clock cover all sources.
     if (restorers.length > 0 || this.remaining <= 0 || (machine.replaying && !this.options.replays)) return false
     this.remaining--
     for (const [owner, name, source] of unguardedMethods()) {

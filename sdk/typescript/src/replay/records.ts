@@ -6,7 +6,7 @@ import { type CallRecord, isDetached, isEffect, isInstant, type Journal, stepKey
 import { LazyMap } from './lazy.js'
 import type { Reach } from './reach.js'
 
-/** Marks the reference name of a wait that replaces a dropped one. */
+/** Marks the reference name of a call that replaces a dropped wait or a corrected step. */
 export const againSuffix = '__again'
 /** Starts the name of the value that records a change guard. */
 export const guardPrefix = 'since.'
@@ -146,6 +146,12 @@ export class Group extends RecordList {
     return key ? this.keyIndex().get(`* ${key}`)?.firstUnused() : undefined
   }
 
+  /** Like unusedWithKey, but an empty key selects the records without a key. */
+  firstUnusedWithKey(key: string): Loaded | undefined {
+    const oldest = this.firstUnused()
+    return !oldest || stepKey(oldest) === key ? oldest : this.keyIndex().get(`* ${key}`)?.firstUnused()
+  }
+
   /**
    * An equal record without a key also matches, because the key may have been deployed after the call. If no record is
    * equal, it returns a required record with the key, which is a mismatch.
@@ -163,7 +169,7 @@ export class Group extends RecordList {
     this.byKey = new Map()
     for (const record of [...this.records, ...this.afterFailure].sort((a, b) => a.place - b.place)) {
       addTo(this.byKey, `${record.digest} ${stepKey(record)}`, record)
-      if (record.key && !record.undecided) addTo(this.byKey, `* ${record.key}`, record)
+      if (!record.undecided) addTo(this.byKey, `* ${record.key ?? ''}`, record)
     }
     return this.byKey
   }
@@ -212,7 +218,7 @@ export class Records {
     calls: readonly CallRecord[],
     journal: Journal,
   ) {
-    const dropped = new Map<string, CallRecord>()
+    const droppedAt = new Map<string, number>() // indexes in loaded
     for (const call of calls) {
       if (call.ref === entityRef) continue
       if (call.entry > journal.known) journal.arrive(call.entry)
@@ -234,11 +240,11 @@ export class Records {
         continue
       }
       if (call.undecided) call.afterFailure = true // It has never run, so the code may skip it.
-      const replaced = call.ref.endsWith(againSuffix) && dropped.get(call.ref.slice(0, -againSuffix.length))
-      const record = replaced ? Object.assign(replaced, call) : call
-      if (!replaced) this.loaded.push(call as Loaded)
-      if (record.outcome === Outcome.DROPPED) dropped.set(record.ref, record)
-      else if (record.outcome === Outcome.OPEN) journal.open.set(record.ref, record)
+      const replaced = call.ref.endsWith(againSuffix) ? call.ref.slice(0, -againSuffix.length) : ''
+      const index = droppedAt.get(replaced) ?? this.loaded.length
+      this.loaded[index] = call as Loaded
+      if (call.outcome === Outcome.DROPPED) droppedAt.set(call.ref, index)
+      else if (call.outcome === Outcome.OPEN) journal.open.set(call.ref, call)
     }
     this.link()
     for (const record of this.loaded) this.index(record)
@@ -361,6 +367,11 @@ export function replyDigest(request: string, rejects: boolean): bigint {
 
 export function isAgentEnd({ kind, name }: Named): boolean {
   return kind === CallKind.VALUE && name.startsWith(agentEndPrefix)
+}
+
+/** Reports whether a call records a change guard as false. */
+export function keepsOldCode({ kind, name, input }: Named & { input: string }): boolean {
+  return kind === CallKind.VALUE && name.startsWith(guardPrefix) && input.includes('false')
 }
 
 export function isLoaded(record: CallRecord): record is Loaded {

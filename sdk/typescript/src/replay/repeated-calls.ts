@@ -2,6 +2,7 @@ import { CallKind, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js
 import type { NewCall } from '../work-stream/messages.js'
 import type { Call } from './branch.js'
 import { inDifferentItems } from './branch-path.js'
+import { correctionAdvice } from './corrections.js'
 import { type CallRecord, isStepOrTask, stepKey } from './journal.js'
 import { LazyMap, LazySet, LazyWeakSet } from './lazy.js'
 import type { Machine } from './machine.js'
@@ -11,7 +12,7 @@ import { isLoaded } from './records.js'
 /** Handles a call that has the key or the arguments of an earlier call in the same run. */
 export class RepeatedCalls {
   /** The newest call for each name and key. */
-  private readonly keyed = new LazyMap<string, Pick<CallRecord, 'ref' | 'digest'>>()
+  private readonly keyed = new LazyMap<string, { record: CallRecord; digest: bigint }>()
   /** In a strict function: the strict calls that are open or have an unknown outcome, by signature. */
   private readonly unresolved = new LazyMap<string, Set<Call>>()
   /** Calls whose result went to a helper or a branch that had lost a native race. */
@@ -31,19 +32,21 @@ export class RepeatedCalls {
   /** Adds a call that has a record. It returns the reason for a stall, if any. */
   add(slot: Call): string | undefined {
     const { call, record } = slot
+    const isNew = !isLoaded(record) || slot.corrects
     if (stepKey(call)) {
       const identity = `${call.name}\n${call.key}`
       const previous = this.keyed.get(identity)
-      if (previous && previous.digest !== call.digest && !isLoaded(record)) return reusedKey(call, previous)
-      if (previous) call.repeats = previous.ref
-      this.keyed.set(identity, { ref: record.ref, digest: call.digest })
+      const mayDiffer = isLoaded(record) || (this.machine.forwardOnly && previous?.record.notHappened)
+      if (previous && previous.digest !== call.digest && !mayDiffer) return reusedKey(slot, previous.record)
+      if (previous) call.repeats = previous.record.ref
+      this.keyed.set(identity, { record, digest: call.digest })
     } else if (this.dropped.size > 0 && this.dropped.has(signature(call))) {
       this.noteAssumedRetry(call)
     }
     if (this.mayBeUnknown && isStepOrTask(call.kind) && !call.key) this.newest.set(signature(call), slot.serial)
     if (!this.machine.config.strict || !call.strict || (call.readOnly && this.machine.forwardOnly)) return undefined
     const equal = this.unresolved.get(signature(call)) ?? new Set<Call>()
-    const needsKey = this.mayBeUnknown && !call.key && !call.interrupted && !isLoaded(record)
+    const needsKey = this.mayBeUnknown && !call.key && !call.interrupted && isNew
     for (const earlier of needsKey ? equal : []) {
       if (!this.isUnknown(earlier) || inDifferentItems(earlier.call.branch, call.branch)) continue
       const retry = this.machine.forwardOnly
@@ -119,19 +122,23 @@ function signature({ kind, name, digest }: Pick<NewCall, 'kind' | 'name' | 'dige
 }
 
 /** Returns the reason for a stall. It omits the key, which may contain a masked value. */
-export function reusedKey({ name }: NewCall, { ref }: { ref: string }): string {
+export function reusedKey(slot: Call, record: CallRecord): string {
+  const keep = slot.machine.forwardOnly ? ', and keep the keys of recorded calls' : ''
   return (
-    `the function calls ${name} with the key of the call ${ref}, but with other arguments; ` +
-    'pass the same arguments for a retry, or use another key for separate work'
+    `the function calls ${slot.call.name} with the key of the call ${record.ref}, but with other arguments; ` +
+    `pass the same arguments for a retry, or use another key for separate work${keep}${correctionAdvice(slot, record)}`
   )
 }
 
 /** Returns the reason for a stall after the server has refused to join an execution. */
-export function refusedJoin({ name, ref, reason }: CallRecord): string {
+export function refusedJoin({ name, ref, reason }: CallRecord, forwardOnly: boolean): string {
+  const remedy = forwardOnly
+    ? 'pass the same input, or use { strict: false } to get that result; another key or ifExists does the work again'
+    : 'use another key for this call only, ' +
+      "{ ifExists: 'fail-if-running' } to start again after that execution, or { strict: false } to join it"
   return (
     `the key of the strict call ${ref} belongs to an execution of ${name} with another input, or to the caller itself; ` +
-    'use another key for this call only, ' +
-    `{ ifExists: 'fail-if-running' } to start again after that execution, or { strict: false } to join it (${reason})`
+    `${remedy} (${reason})`
   )
 }
 

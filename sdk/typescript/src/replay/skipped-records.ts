@@ -3,7 +3,7 @@ import type { Call } from './branch.js'
 import { BranchIndex, pathKey } from './branch-path.js'
 import { isEffect, isInstant, isStepOrTask, startsExecution } from './journal.js'
 import type { Machine } from './machine.js'
-import { addDropped, type Group, isRemoved, type Loaded, rank } from './records.js'
+import { addDropped, type Group, guardPrefix, isRemoved, keepsOldCode, type Loaded, rank } from './records.js'
 
 /** Finds the unused records that forbid an effect or a failure. Each check returns the reason for a stall. */
 export class SkippedRecords {
@@ -14,17 +14,20 @@ export class SkippedRecords {
   constructor(private readonly machine: Machine) {}
 
   /** Checks that a new effect cannot repeat a strict call. position is the entry that preceded the effect. */
-  checkStrict({ call }: Call, position: number): string | undefined {
-    const { config, branches } = this.machine
+  checkStrict(slot: Call, position: number): string | undefined {
+    const { call } = slot
+    const { config, branches, forwardOnly } = this.machine
     const record = this.strictEffects().find(call.branch, (record) => {
       // The work may have moved into a child, or out of one.
       if (startsExecution(call.kind) || (startsExecution(record.kind) && call.strict)) return true
       return (config.strict || rank(record) > position) && !branches.runsInParallel(record.branch, call.branch)
     })
+    if (!record) return undefined
+    if (forwardOnly && rank(record) > position) return replacedCall(slot, record)
+    const condition = forwardOnly ? 'that call was removed and no other call does its work' : 'both calls should run'
     return (
-      record &&
       `the function makes the new call ${call.ref}, but has not used the recorded strict call ${record.ref}, whose effect it ` +
-        `may repeat; guard the change with pawl.since, or ${addDropped(record)} if both calls should run`
+      `may repeat; guard the change with pawl.since, or ${addDropped(record)} if ${condition}`
     )
   }
 
@@ -103,6 +106,24 @@ export class SkippedRecords {
       records.loaded.filter((record) => isSkipped(record) && isEffect(record.kind) && isStrict(record)),
     ))
   }
+}
+
+/**
+ * Returns the reason for a stall if a new call of a forward-only function takes the place of an unused record. It never
+ * advises the option dropped, because the new call would probably repeat the work of that record.
+ */
+export function replacedCall({ call, machine }: Call, record: Loaded): string {
+  const isStep = record.kind === CallKind.STEP || record.kind === CallKind.COMPENSATION
+  const mayBeRenamed = isStep && record.kind === call.kind && record.group.stray
+  const rename = mayBeRenamed ? `if the step was only renamed, add { was: ['${record.name}'] } to it; otherwise ` : ''
+  const guard = machine.outbox.calls.find(keepsOldCode)?.name.slice(guardPrefix.length)
+  const unguarded = guard
+    ? `; if this execution ran the changed code before pawl.since('${guard}') was added, let the older executions finish, and then remove that guard`
+    : ''
+  return (
+    `the function makes the new call ${call.ref} in place of the recorded call ${record.ref}, and may do the same work ` +
+    `again; ${rename}guard the change with pawl.since, and keep the recorded call for open executions${unguarded}`
+  )
 }
 
 function isSkipped(record: Loaded): boolean {

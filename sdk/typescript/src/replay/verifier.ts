@@ -1,5 +1,6 @@
 import { CallKind, CallNote_Kind as Note } from '../gen/function_pb.js'
 import type { Call } from './branch.js'
+import { correctionAdvice } from './corrections.js'
 import { type CallRecord, isEffect, isInstant, startsExecution } from './journal.js'
 import type { Machine } from './machine.js'
 import {
@@ -17,6 +18,7 @@ import {
   skipRemoved,
 } from './records.js'
 import { changedRetry } from './repeated-calls.js'
+import { replacedCall } from './skipped-records.js'
 
 /** A call, with the progress of the replay when it was made. */
 interface CallSite {
@@ -111,11 +113,11 @@ export class Verifier {
     const { record } = slot
     const ordered = isOrdered(record)
     let reason
-    if (!isLoaded(record)) {
+    if (!isLoaded(record) || slot.corrects) {
       reason = this.verifyNew(site)
       if (!isInstant(record.kind)) this.firstAdded ??= record
     } else if (ordered && this.highestChange && record.place < this.highestChange.place) {
-      reason = movedAndChanged(this.highestChange, `it now precedes ${record.ref}`)
+      reason = this.movedAndChanged(this.highestChange, `it now precedes ${record.ref}`)
     } else if (slot.byPlace) {
       reason = this.verifyPlace(slot, record)
     } else if (ordered && record.kind === CallKind.VALUE) {
@@ -131,7 +133,8 @@ export class Verifier {
   }
 
   /** Checks a call that has used a record with other arguments. */
-  private verifyPlace({ call, options, passesHandle, changedField }: Call, record: Loaded): string | undefined {
+  private verifyPlace(slot: Call, record: Loaded): string | undefined {
+    const { call, options, passesHandle, changedField } = slot
     if (passesHandle && !options.implicit) {
       return (
         `the function passes a callback handle to ${call.name} with other arguments than the recorded call ${record.ref}, so the ` +
@@ -140,21 +143,21 @@ export class Verifier {
     }
     if (options.strict && record.held) return changedRetry(record)
     if (options.strict) {
-      return (
-        `the function calls the strict ${startsExecution(call.kind) ? 'child' : 'step'} ${call.name} with other arguments than the recorded call ${record.ref}; ` +
-        `restore the arguments, guard the change with pawl.since, or ${addDropped(record)} if the recorded call was removed${changedField}`
-      )
+      const problem = `the function calls the strict ${startsExecution(call.kind) ? 'child' : 'step'} ${call.name} with other arguments than the recorded call ${record.ref}`
+      return this.machine.forwardOnly
+        ? `${problem}${changedField}; restore the arguments, or guard the change with pawl.since${correctionAdvice(slot, record)}`
+        : `${problem}; restore the arguments, guard the change with pawl.since, or ${addDropped(record)} if the recorded call was removed${changedField}`
     }
     const { previous, next, group } = record
     for (const other of [skipRemoved(previous, 'previous'), skipRemoved(next, 'next'), group.live.firstUnused()]) {
       if (other && !other.slot)
-        return movedAndChanged(record, `the function has not made the recorded call ${other.ref}`)
+        return this.movedAndChanged(record, `the function has not made the recorded call ${other.ref}`)
     }
     if (this.lastOrdered && !isLoaded(this.lastOrdered)) {
-      return movedAndChanged(record, `it follows the new call ${this.lastOrdered.ref}`)
+      return this.movedAndChanged(record, `it follows the new call ${this.lastOrdered.ref}`)
     }
     if (this.doubtfulValue) {
-      return movedAndChanged(record, `the recorded value ${this.doubtfulValue.ref} may belong to another call`)
+      return this.movedAndChanged(record, `the recorded value ${this.doubtfulValue.ref} may belong to another call`)
     }
     group.doubtful = record
     if (record.place > (this.highestChange?.place ?? 0)) this.highestChange = record
@@ -185,7 +188,7 @@ export class Verifier {
 
   /** Checks that a new call is not a recorded call that was edited, moved or renamed. */
   private verifyNew({ slot, position, received, afterEnd }: CallSite): string | undefined {
-    const { records, compensations, possibleRepeats, skippedRecords } = this.machine
+    const { records, compensations, possibleRepeats, skippedRecords, forwardOnly } = this.machine
     const { kind, name, ref } = slot.record
     const doubtful = !afterEnd && records.group(kind, name)?.doubtful
     if (doubtful) {
@@ -205,17 +208,26 @@ export class Verifier {
     const groups = this.groupsOf(slot)
     const namesake = groups.map((group) => group.live.firstUnused()).reduce(older, undefined)
     if (namesake) {
+      const removal = forwardOnly ? '' : `, or ${addDropped(namesake)} if the recorded call was removed`
       return (
         `the function makes the new call ${ref}, but has not used the recorded call ${namesake.ref}, which may be the same ` +
-        `call; guard the change with pawl.since, or ${addDropped(namesake)} if the recorded call was removed`
+        `call; guard the change with pawl.since${removal}`
       )
     }
     const stray = (isEffect(kind) && records.strayAfter(CallKind.STEP, position)) || records.strayAfter(kind, position)
-    if (stray) return renamed(ref, stray)
+    if (stray) return forwardOnly ? replacedCall(slot, stray) : renamed(ref, stray)
     if (!isEffect(kind))
       return skippedRecords.checkRegistration(slot, groups) ?? compensations.verify(slot, this.lastOrdered)
     for (const group of groups) possibleRepeats.mark(slot.call, group, received)
     return skippedRecords.checkStrict(slot, position)
+  }
+
+  private movedAndChanged({ name, ref }: CallRecord, evidence: string): string {
+    const removal = this.machine.forwardOnly ? '' : ', or list removed calls in the dropped option'
+    return (
+      `the function calls ${name} with other arguments than the recorded call ${ref}, and the order of calls has changed ` +
+      `too: ${evidence}; guard the change with pawl.since${removal}`
+    )
   }
 
   /** Returns the groups of the same step, task type or workflow. */
@@ -234,13 +246,6 @@ export class Verifier {
     matcher.change ||= `the call ${ref} has other arguments than its record, and uses the record`
     config.changed?.(ref)
   }
-}
-
-function movedAndChanged({ name, ref }: CallRecord, evidence: string): string {
-  return (
-    `the function calls ${name} with other arguments than the recorded call ${ref}, and the order of calls has changed ` +
-    `too: ${evidence}; guard the change with pawl.since, or list removed calls in the dropped option`
-  )
 }
 
 function changedAnswer(action: string, { name, ref }: CallRecord, answer: string): string {

@@ -22,8 +22,12 @@ export type Feature =
   | 'message_order'
   | 'forward_only'
   | 'namespaces'
+  | 'cancel_final'
+  | 'stall_exits'
 
 const descriptions: Partial<Record<Feature, string>> = {
+  cancel_final: ' (the option final of a cancellation)',
+  stall_exits: " (the resolution 'abandon' and the option confirmed)",
   forward_only: " functions (pawl.durableFn and the rules '0.6')",
   interaction: ' (requests, entities, callbacks, delays and call options)',
   repairs: ' (repair plans, parked calls, step keys, and the options strict, rules and ifExists)',
