@@ -142,13 +142,15 @@ func TestOldClientIsCheckedAfterManyDeclarations(t *testing.T) {
 	for i := range 40 {
 		declare(fmt.Sprintf(`{"?total":"int","?rebate":"int","?extra%d":"int"}`, i))
 	}
-	s.deployed(pawl.NewDurable("hook", func(_ *pawl.Context, q renamedQuote) (int, error) { return q.price(), nil }))
+	hook := pawl.NewDurable("hook", func(_ *pawl.Context, q renamedQuote) (int, error) { return q.price(), nil })
+	s.deployed(hook)
 	send := func(input map[string]any) *pawl.Execution[int] {
 		e, err := pawl.Definition[map[string]any, int]{Name: "hook"}.Start(s.ctx, s.Client, input)
 		s.must(err)
-		return e
+		return hook.Execution(s.Client, e.ID)
 	}
-	s.wantNumber(send(map[string]any{"total": 800, "email": "a@example.com", "never_declared": 1}), 800)
+	harmless := send(map[string]any{"total": 800, "email": "a@example.com", "never_declared": 1})
+	s.wantNumber(harmless, 800)
 	s.untilStall(send(map[string]any{"total": 800, "discount": 300}), "the field discount, and rebate is missing")
 }
 
