@@ -1,6 +1,6 @@
 # Tests of the installation with pip and npm. They run offline, so they fail if Pawl is requested from a registry.
 INSTALL_CACHE = $(CURDIR)/bin/install-cache
-INSTALL_TOOLS = tsx@4.23.16 typescript@7.1.2 @types/node@20.19.43
+INSTALL_TOOLS = zod@4.6.7 tsx@4.23.16 typescript@7.1.2 @types/node@20.19.43
 INSTALL_TEST = $(GO) test $(TEST_FLAGS) -v -count=1 -timeout 10m ./test/install \
   -packages '$(LOCAL_PACKAGES)' -cache '$(INSTALL_CACHE)' -python '$(PY_BIN)/python' -tools '$(INSTALL_TOOLS)'
 

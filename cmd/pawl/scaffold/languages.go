@@ -39,7 +39,7 @@ var languages = map[string]Language{
 	},
 	"typescript": {
 		templates: "typescript", CLI: "node_modules/.bin/pawl",
-		Setup: installFromFiles + "npm install $DIST/pawlhq-sdk-*.tgz $DIST/pawlhq-server-PLATFORM-*.tgz \\\n      tsx typescript @types/node",
+		Setup: installFromFiles + "npm install $DIST/pawlhq-sdk-*.tgz $DIST/pawlhq-server-PLATFORM-*.tgz \\\n      zod tsx typescript @types/node",
 		Steps: []Step{{"npm test", testPurpose}, {"npm run demo", demoPurpose}, {"npm run dev", devPurpose}},
 	},
 	"go": {
