@@ -46,8 +46,15 @@ export function renamedFields(text: string, format: Format, history: string, own
 
 /** Explains why the input of a function was written for other fields. */
 export function renamedInput(text: string, format: Format, history: string): string | undefined {
-  const rename = compare(text, format, history, true, decodeInput)?.rename
-  return rename && `the input was written for other code: ${rename}`
+  const found = compare(text, format, history, true, decodeInput)
+  if (found?.rename) return `the input was written for other code: ${found.rename}`
+  return found && describeLoss(found)
+}
+
+/** Describes the fields of newer code that the reader must not drop. */
+function describeLoss({ newer, history }: Comparison): string | undefined {
+  if (newer.size === 0 || history.acceptsLoss) return undefined
+  return `newer code has written the argument ${listNames(newer)}, which this worker would drop; deploy the newer code`
 }
 
 /** Returns the input of a step without the fields of newer code. It throws UnfitArguments if the step must not run. */
@@ -55,10 +62,8 @@ export function stepInput(text: string, format: Format, history: string): string
   const found = compare(text, format, history, true, decode)
   if (!found) return text
   if (found.rename) throw new UnfitArguments(`the arguments were written for other code: ${found.rename}`)
-  if (found.newer.size > 0 && !found.history.acceptsLoss) {
-    const problem = `newer code has written the argument ${listNames(found.newer)}, which this worker would drop`
-    throw new UnfitArguments(`${problem}; deploy the newer code`, true)
-  }
+  const loss = describeLoss(found)
+  if (loss) throw new UnfitArguments(loss, true)
   return found.stripped ? encode(found.data) : text
 }
 

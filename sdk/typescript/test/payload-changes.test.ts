@@ -93,6 +93,20 @@ test('a history applies to the objects in lists and maps, but not to loose objec
   )
 })
 
+test('an outdated worker declines a new field of an input', async (t) => {
+  const site = await Site.open(t)
+  const pricing = (input: z.ZodType<Quote>) => pawl.durableFn('pricing', { input }, async ({ total }) => total)
+  const newer = pricing(WithCoupon)
+  await site.deploy(pricing(Original))
+  await site.deploy(newer)
+  await site.deploy(pricing(Original))
+  assert.equal(await site.client.run(newer, { ...stored, coupon: 0 }), stored.total)
+  const accepted = await site.client.start(newer, { ...stored, coupon: 100 })
+  await untilStall(accepted, /newer code has written the argument coupon/)
+  await resolveWhenIdle(accepted, '$function', 'again')
+  assert.equal(await accepted.result(), stored.total)
+})
+
 test('an outdated worker declines a new argument', async (t) => {
   const site = await Site.open(t)
   const shop = pawl.durableFn('coupon_shop', (coupon: number) =>
