@@ -79,7 +79,7 @@ func effectOf(s *state.State, e *state.Execution, f *state.Fragment, undone map[
 
 // mayBeReplaced reports whether a keyed call would replace e once none of its calls has left an effect.
 func mayBeReplaced(s *state.State, e *state.Execution) bool {
-	return e.Status.Terminal() && e.Status != types.Completed && e.IdempotencyKey != "" && RoundOf(e).Called && s.Since(command.StallsHaveExits) &&
+	return e.Status.Terminal() && e.Status != types.Completed && e.IdempotencyKey != "" && (!e.Parent.IsZero() || RoundOf(e).Called) && s.Since(command.StallsHaveExits) &&
 		!e.Lineage().HasEarlierCalls() && !RoundOf(e).Supplied && !predatesRestore(s, e)
 }
 

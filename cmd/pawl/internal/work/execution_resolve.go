@@ -301,7 +301,7 @@ func (r *resolveCommand) confirm(digest, plan, question string) error {
 	}
 	switch {
 	case r.digest != "" && r.digest != digest:
-		return cli.Refusalf(string(fsm.Conflict), "the plan differs from the one that was confirmed, so nothing was changed")
+		return cli.Refusalf(string(fsm.Conflict), "the plan differs from the one that was confirmed, so nothing was changed; if retries keep changing it, first pause the queue of the step")
 	case !r.req.DryRun:
 		return cli.Refusalf(string(fsm.Conflict), "the plan needs --confirm with the digest from --dry-run, so nothing was changed")
 	case r.g.JSON(): // The command that a dry run suggests repeats its flags.
