@@ -74,7 +74,7 @@ func inputMembers(h state.FieldHistory, acceptsLoss bool) string {
 
 // WithoutRetiredFields returns the arguments of the call c without the fields that no deployed code declares any more, if
 // they hold their defaults or an operator has accepted their loss. After a rollback, the older code then matches the record.
-func WithoutRetiredFields(s *state.State, c *state.CallInfo, input []byte) []byte {
+func WithoutRetiredFields(s *state.State, e *state.Execution, c *state.CallInfo, input []byte) []byte {
 	h, _ := s.FieldHistories.Get(InputSiteOf(s, c))
 	if len(h.Changes) < 2 {
 		return input
@@ -96,7 +96,7 @@ func WithoutRetiredFields(s *state.State, c *state.CallInfo, input []byte) []byt
 		i := slices.IndexFunc(h.Defaults, func(d fields.Default) bool { return d.Path == path })
 		switch {
 		case slices.Contains(current, path):
-		case c.Options().Forward.AcceptsLoss:
+		case c.Options().Forward.AcceptsLoss, acceptsLossOfInput(e):
 			retired = append(retired, fields.Default{Path: path})
 		case i >= 0:
 			retired = append(retired, h.Defaults[i])
@@ -115,7 +115,11 @@ func inputHistory(s *state.State, e *state.Execution, always bool) string {
 	if len(h.Changes) == 0 || len(h.Changes) == 1 && !always {
 		return ""
 	}
-	return encodeHistory(h, e.Created, inputMembers(h, e.Function.Forward != nil && e.Function.Forward.AcceptsLoss))
+	return encodeHistory(h, e.Created, inputMembers(h, acceptsLossOfInput(e)))
+}
+
+func acceptsLossOfInput(e *state.Execution) bool {
+	return e.Function.Forward != nil && e.Function.Forward.AcceptsLoss
 }
 
 func hasRemoval(h state.FieldHistory) bool {

@@ -79,7 +79,7 @@ func check(value, node []byte, prefix string, depth int) (worst Fit) {
 	return worst
 }
 
-// isMisspelling reports whether two names differ only in underscores, or in one missing letter or one swap of letters.
+// isMisspelling reports whether two names differ only in case and underscores, or in one missing letter or one swap of letters.
 func isMisspelling(a, b string) bool {
 	a, b = strings.ReplaceAll(query.Fold(a), "_", ""), strings.ReplaceAll(query.Fold(b), "_", "")
 	if len(a) > len(b) {
@@ -104,10 +104,11 @@ func isOpen(node []byte) bool {
 	return open
 }
 
-// fieldOf returns the declaration of a field, or nil. It ignores case, as Go's decoder does.
+// fieldOf returns the declaration of a field, or nil. It ignores case if the name is capitalized, as that of an
+// untagged Go field is, because only Go's decoder ignores case.
 func fieldOf(node []byte, name string) []byte {
 	for key, child := range expr.Members(node) {
-		if isField(key) && query.Fold(key[1:]) == query.Fold(name) {
+		if isField(key) && (key[1:] == name || len(key) > 1 && 'A' <= key[1] && key[1] <= 'Z' && query.Fold(key[1:]) == query.Fold(name)) {
 			return child
 		}
 	}

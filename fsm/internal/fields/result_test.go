@@ -9,7 +9,8 @@ func TestCheckResult(t *testing.T) {
 		problem, misread    bool
 	}{
 		{receipt, `{"id":"r","cents":1}`, false, false},
-		{receipt, `{"ID":"r","Cents":1,"lines":[]}`, false, false},
+		{receipt, `{"ID":"r","Cents":1,"lines":[]}`, true, true},
+		{`{"!ID":"string","!Cents":"int"}`, `{"id":"r","cents":1}`, false, false},
 		{receipt, `{"id":"r","cents":1,"livemode":true}`, true, false},
 		{receipt, `{"id":"r"}`, true, false},
 		{receipt, `{"result":null}`, true, false},
@@ -41,7 +42,7 @@ func TestWithoutDefaultsLooksThroughListsMapsAndWrappers(t *testing.T) {
 }
 
 func TestMisspelledOptionalFieldIsMisread(t *testing.T) {
-	for name, want := range map[string]bool{"cent": true, "cnets": true, "centss": true, "cen_ts": true, "cents2": false, "costs": false, "fee": false} {
+	for name, want := range map[string]bool{"cent": true, "Cents": true, "cnets": true, "centss": true, "cen_ts": true, "cents2": false, "costs": false, "fee": false} {
 		if got := CheckResult([]byte(`{"ref":"x","`+name+`":5}`), `{"!ref":"str","?cents":"int"}`); got.Misread != want || got.Problem == "" {
 			t.Errorf("%s: got %+v, want a problem with misread = %t", name, got, want)
 		}

@@ -110,7 +110,7 @@ func AddInput(s *state.State, e *state.Execution, f *state.Fragment, c *state.Re
 	if !c.Kind.HasEffect() && c.Kind != def.CallCompensation || t.Input.FullSize()+len(c.Output) > command.MaxPayload { // A page must fit in one message.
 		return
 	}
-	c.Input = expr.OnlyEncrypted(build.WithoutRetiredFields(s, &f.Call, ArgumentsOf(s, e, &f.Call, t)))
+	c.Input = expr.OnlyEncrypted(build.WithoutRetiredFields(s, e, &f.Call, ArgumentsOf(s, e, &f.Call, t)))
 	if c.Kind == def.CallChild || c.Kind == def.CallStart {
 		c.ChildKey = f.Call.Options().Key
 	}

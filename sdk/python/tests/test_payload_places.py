@@ -338,7 +338,7 @@ def test_rollback_of_a_whole_program_keeps_a_new_input_field(client: pawl.Client
 
     @pawl.durable(name=name)
     def new(total: int, coupon: int = 0) -> int:
-        billed = new_bill(total, "")
+        billed = new_bill(total, "discounted" if coupon else "")
         pawl.wait_for("go")
         return billed - coupon
 
