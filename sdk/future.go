@@ -32,13 +32,13 @@ type target struct {
 	name      string
 	step      *stepOptions // nil for other kinds
 	version   int
-	wrapAll   bool          // see encodeValue
-	domain    *string       // nil unless InDomain has set it
-	key       *string       // nil unless WithKey has set it
-	notStrict bool          // for a task; a step has its options
-	raise     bool          // see OnError
-	arguments func() any    // replaces the declaration of the arguments' type, if it is set
-	function  *functionCode // nil unless the program declares the child
+	wrapAll   bool           // see encodeValue
+	domain    *string        // nil unless InDomain has set it
+	key       *string        // nil unless WithKey has set it
+	notStrict bool           // for a task; a step has its options
+	raise     bool           // see OnError
+	envelope  *envelopeTypes // set for a request or a sent signal
+	function  *functionCode  // nil unless the program declares the child
 }
 
 // newCall encodes a call. Arguments that cannot be stored are a bug, so they stall the function.
@@ -79,7 +79,9 @@ func (t target) options(in any) *replay.Options {
 	if t.step != nil {
 		o = t.step.Options
 	}
-	if o.Arguments = t.arguments; o.Arguments == nil {
+	if t.envelope != nil {
+		o.Arguments = t.envelope.arguments
+	} else {
 		o.Arguments = argumentsOf(reflect.TypeOf(in))
 	}
 	return &o

@@ -127,9 +127,10 @@ func payloadFields(in, out reflect.Type) *apiv1.PayloadFields {
 // argumentsOf returns the value of replay.Options.Arguments for a type, which may be nil.
 func argumentsOf(t reflect.Type) func() any { return func() any { return payloadTypeOf(t).tree } }
 
-// envelopeArguments is argumentsOf for the input of a request or a sent signal. start is nil if its type is unknown.
-func envelopeArguments(payload, start reflect.Type) func() any {
-	return func() any {
-		return map[string]any{"?payload": payloadTypeOf(payload).tree, "?start": payloadTypeOf(start).tree}
-	}
+// envelopeTypes has the types in the input of a request or a sent signal. start is nil if its type is unknown.
+type envelopeTypes struct{ payload, start reflect.Type }
+
+// arguments returns the declaration of that input.
+func (t *envelopeTypes) arguments() any {
+	return map[string]any{"?payload": payloadTypeOf(t.payload).tree, "?start": payloadTypeOf(t.start).tree}
 }

@@ -72,7 +72,7 @@ func (t SignalTarget[T]) Send(c *Context, payload T) (string, error) {
 	if err != nil {
 		c.machine.Stall("payload of the signal " + t.name + ": " + err.Error())
 	}
-	return detach(c, target{kind: apiv1.CallKind_CALL_KIND_SEND, name: t.name, raise: t.raise, arguments: envelopeArguments(reflect.TypeOf(payload), nil)},
+	return detach(c, target{kind: apiv1.CallKind_CALL_KIND_SEND, name: t.name, raise: t.raise, envelope: &envelopeTypes{payload: reflect.TypeOf(payload)}},
 		envelope{ID: t.id, Definition: t.function, Key: t.key, Payload: json.RawMessage(encoded)})
 }
 

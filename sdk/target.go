@@ -187,7 +187,7 @@ func (t Target[In, Out]) options(in In) *replay.Options {
 		if t.code != nil {
 			start = t.code.input
 		}
-		plain.arguments = envelopeArguments(reflect.TypeOf(in), start)
+		plain.envelope = &envelopeTypes{reflect.TypeOf(in), start}
 	}
 	return plain.options(in)
 }

@@ -55,7 +55,7 @@ export function startRecordingClock(): void {
 }
 
 /** Provides recorded time to the function code that a turn runs synchronously. */
-export function recordClockDuring<T>(turn: () => T): T {
+export function recordClockDuring<T>(_machine: unknown, turn: () => T): T {
   const replaced = replaceDate()
   try {
     return turn()

@@ -657,7 +657,7 @@ export class Machine {
     this.watchdog = undefined
     if (this.rejections.endTurn()) return this.schedule()
     const during = this.forwardOnly ? recordClockDuring : this.config.observer?.during
-    if (!this.stopped && (during ? during(() => this.act(), this) : this.act())) {
+    if (!this.stopped && (during ? during(this, () => this.act()) : this.act())) {
       this.ran = true
       return this.schedule()
     }

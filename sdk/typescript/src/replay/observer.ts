@@ -66,7 +66,7 @@ export class Observer {
   }
 
   /** Observes the function code that a turn runs synchronously. */
-  readonly during = <T>(turn: () => T, machine: Machine): T => {
+  readonly during = <T>(machine: Machine, turn: () => T): T => {
     const began = this.begin(machine)
     try {
       return turn()
