@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/pawlhq/pawl/fsm/command"
+	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/internal/explain"
 	"github.com/pawlhq/pawl/fsm/internal/state"
 	"github.com/pawlhq/pawl/fsm/types"
@@ -62,6 +63,22 @@ func TestVerdictClearsTheStepThatBlocksARefusedItem(t *testing.T) {
 		kid.load(kid.id)
 		kid.wantOutcome("lookup", state.CallCompleted)
 	})
+	for _, then := range []command.Then{command.ThenReturn, command.ThenFail} {
+		withDurableRuns(t, fmt.Sprint("nested child ", then), func(f durableRun) {
+			f.makes(keyedChild("kid", "k"))
+			kid := f.next("kid")
+			inner, _ := kid.paysInChild(callNamed(def.CallChild, "order"), localStep("lookup"))
+			inner.ends(then)
+			kid.ends(command.ThenFail)
+			kid.wantInWhy(`its child "order" may have left effects`)
+			verdict := kid.resolution("order", command.ResolveNotHappened)
+			wantRejected(f.t, f.do(verdict), command.Malformed, "confirmed")
+			verdict.Confirmed = true
+			kid.operates(verdict)
+			f.another().makes(keyedChild("kid", "k"))
+			f.next("kid")
+		})
+	}
 	withDurableRuns(t, "completed child", func(f durableRun) {
 		kid, _ := f.paysInChild(keyedChild("kid", "k"), localStep("pay"))
 		kid.ends(command.ThenReturn)

@@ -60,11 +60,11 @@ type couponQuote struct {
 func (q couponQuote) price() int { return q.quote.price() - q.Coupon }
 
 func billing[T priced](opts ...pawl.StepOption) *pawl.Step[T, int] {
-	return pawl.NewStep("bill", func(_ context.Context, q T) (int, error) { return q.price(), nil }, opts...)
+	return pawl.NewStep("bill_quote", func(_ context.Context, q T) (int, error) { return q.price(), nil }, opts...)
 }
 
 var couponShop = pawl.NewDurable("coupon_shop", func(c *pawl.Context, coupon int) (int, error) {
-	return pawl.RemoteStep[couponQuote, int]("bill").Call(c, couponQuote{storedQuote, coupon})
+	return pawl.RemoteStep[couponQuote, int]("bill_quote").Call(c, couponQuote{storedQuote, coupon})
 })
 
 func pricing[T priced]() *pawl.Function[T, int] {
@@ -96,7 +96,7 @@ func TestOutdatedWorkerDeclinesANewArgument(t *testing.T) {
 	s.untilStall(accepted, "newer code has written the argument coupon")
 	s.untilStall(continued, "coupon")
 	s.must(continued.Retry(s.ctx))
-	testwait.Until(t, "the resolution", func() bool { return accepted.Resolve(s.ctx, "bill", pawl.ResolveAgain()) == nil })
+	testwait.Until(t, "the resolution", func() bool { return accepted.Resolve(s.ctx, "bill_quote", pawl.ResolveAgain()) == nil })
 	s.wantNumber(accepted, 500)
 
 	stop()
@@ -106,7 +106,7 @@ func TestOutdatedWorkerDeclinesANewArgument(t *testing.T) {
 	resp, err := s.Client.Executions().Get(s.ctx, &apiv1.GetExecutionRequest{ExecutionId: continued.ID, Tasks: true})
 	s.must(err)
 	for _, task := range resp.Tasks {
-		if task.Ref == "bill" && task.Retry != 0 {
+		if task.Ref == "bill_quote" && task.Retry != 0 {
 			t.Errorf("got the retry %d, want only the first attempt", task.Retry)
 		}
 	}

@@ -182,6 +182,8 @@ func (x *Explainer) decisionAdvice(e *state.Execution, t *state.Task, m *Remedy)
 	}
 	if slices.Contains(m.Actions, command.ResolveAgain) && !function.HasUnreplaceableChild(x.S, e, t) {
 		text = advice.Join(text, m.offer("it must still be done", command.ResolveAgain))
+	} else if slices.Contains(m.Actions, command.ResolveAgain) && x.S.Since(command.StallsHaveExits) {
+		text = advice.Join(text, m.offer("you have cleared the effects of that child", command.ResolveAgain))
 	}
 	return advice.Join(text, x.errorAdvice(e, t, m, givenUp))
 }

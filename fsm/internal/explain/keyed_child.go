@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"github.com/pawlhq/pawl/fsm/advice"
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/internal/flow"
 	"github.com/pawlhq/pawl/fsm/internal/function"
@@ -24,13 +25,17 @@ func (x *Explainer) earlierErrors(e *state.Execution) {
 	}
 }
 
-// blockingSteps adds a reason for each completed step that keeps a keyed call from replacing e.
+// blockingSteps adds a reason for each completed step or child that keeps a keyed call from replacing e.
 func (x *Explainer) blockingSteps(e *state.Execution) {
 	for _, t := range function.BlockingSteps(x.S, e) {
 		m := x.verdictRemedy(e, flow.UncertainCall(x.S, t, state.UnknownOutcome))
 		m.Actions = []command.Resolution{command.ResolveNotHappened}
-		x.add(Reason{Kind: WhyBlockingStep, Count: 1, Names: []string{t.Ref}, Remedy: m}.saying(
-			"A new call with this execution's key gets its old error, because ", command.Quote(t.Ref), " has completed and would run again.",
-			m.offer("that step only reads, or its effect was undone", command.ResolveNotHappened), " Declare a step that only reads as read-only."))
+		text := advice.Join(command.Quote(t.Ref), " has completed and would run again.",
+			m.offer("that step only reads, or its effect was undone", command.ResolveNotHappened), " Declare a step that only reads as read-only.")
+		if !m.child.IsZero() {
+			text = advice.Join("its child ", command.Quote(t.Ref), " may have left effects. See ", state.AdviseWhy(m.child), ".",
+				m.offer("that child has left no effect, or has completed and has a key", command.ResolveNotHappened))
+		}
+		x.add(Reason{Kind: WhyBlockingStep, Count: 1, Names: []string{t.Ref}, Remedy: m}.saying("A new call with this execution's key gets its old error, because ", text))
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/internal/dispatch"
 	"github.com/pawlhq/pawl/fsm/internal/effects"
 	"github.com/pawlhq/pawl/fsm/internal/flow"
 	"github.com/pawlhq/pawl/fsm/internal/state"
@@ -63,7 +64,7 @@ func effectOf(s *state.State, e *state.Execution, f *state.Fragment, undone map[
 	}
 	t, x := s.NewestAttempt(e, f), f.Call.Options().Forward
 	switch d := flow.DispatchFacts(s, e, t); {
-	case len(undone) > 0 && undone[flow.EffectKey(s, t)]:
+	case x.Cleared, len(undone) > 0 && undone[flow.EffectKey(s, t)]:
 	case x.Verdict == command.ResolveNotHappened && command.IsStepKind(f.Call.Kind): // The calls of a child can get other verdicts later.
 	case t.Status == types.TaskStatusCompleted, x.Verdict == command.ResolveHappened:
 		return effects.OutcomeCompleted
@@ -83,17 +84,23 @@ func mayBeReplaced(s *state.State, e *state.Execution) bool {
 		!e.Lineage().HasEarlierCalls() && !RoundOf(e).Supplied && !predatesRestore(s, e)
 }
 
-// preventsNewAttempt reports whether t is a completed step that keeps a keyed call from replacing the forward-only e.
+// preventsNewAttempt reports whether t is a completed step, or a finished child, that keeps a keyed call from replacing the
+// forward-only e.
 func preventsNewAttempt(s *state.State, e *state.Execution, t *state.Task) bool {
 	f := s.CallOf(t)
-	if t.Status != types.TaskStatusCompleted || !command.IsStepKind(f.Call.Kind) || f.Call.Options().Forward.Verdict != 0 || !mayBeReplaced(s, e) {
+	isCandidate := t.Status == types.TaskStatusCompleted && command.IsStepKind(f.Call.Kind)
+	if f.Call.Kind == def.CallChild {
+		child, ok := s.Find(flow.AttemptWithChild(s, e, t).Child)
+		isCandidate = !ok || child.Status.Terminal()
+	}
+	if !isCandidate || f.Call.Options().Forward.Verdict == command.ResolveHappened || !mayBeReplaced(s, e) || dispatch.LastRevoked(s, e).Expires > s.Now {
 		return false
 	}
 	left := maxEffectScan
 	return effectOf(s, e, f, CompensatedKeys(s, e, &left)) != 0
 }
 
-// BlockingSteps returns the attempts of the first steps for which preventsNewAttempt is true.
+// BlockingSteps returns the attempts of the first calls for which preventsNewAttempt is true.
 func BlockingSteps(s *state.State, e *state.Execution) (steps []*state.Task) {
 	if !mayBeReplaced(s, e) {
 		return nil

@@ -143,8 +143,8 @@ func ResolveCall(s *state.State, c *command.ResolveCall) (command.Result, *comma
 		rej = command.FirstRejection(checkSuppliedResult(s, e, t, c.Result), checkResultProof(s, check, needed && !s.Scratch.DryRun), markSuppliedChild(s, e, t))
 	} else if rej == nil && c.Action == command.ResolveHappened && t != nil {
 		rej = markSuppliedChild(s, e, t)
-	} else if rej == nil && c.Action == command.ResolveNotHappened && t != nil && t.Status == types.TaskStatusCompleted && !c.Confirmed {
-		rej = command.BadField("confirmed", "is required, because ", command.Quote(t.Ref), " has completed; if it had an effect, the next call with this execution's key repeats that effect")
+	} else if rej == nil && c.Action == command.ResolveNotHappened && t != nil && e.Over(t) {
+		rej = clearCall(s, e, t, c.Confirmed)
 	}
 	switch {
 	case rej != nil:
@@ -163,6 +163,20 @@ func ResolveCall(s *state.State, c *command.ResolveCall) (command.Result, *comma
 		flow.Leave(s, r)
 	}
 	return command.Result{Exec: c.Exec}, rej
+}
+
+// clearCall applies command.ResolveNotHappened to a call that keeps e from being replaced. It ignores any other call. A child
+// with an unknown outcome also accepts that verdict without confirmation, but then still counts as an effect.
+func clearCall(s *state.State, e *state.Execution, t *state.Task, confirmed bool) *command.Rejection {
+	switch {
+	case !preventsNewAttempt(s, e, t):
+	case confirmed:
+		s.Changing(e)
+		flow.ChangeForwardCall(s, t, func(x *state.ForwardCall) { x.Cleared = true })
+	case t.Status == types.TaskStatusCompleted || !s.CallOf(t).Call.IsUncertain(state.UnknownOutcome):
+		return command.BadField("confirmed", "is required, because ", command.Quote(t.Ref), " has run; if it had an effect, the next call with this execution's key repeats that effect")
+	}
+	return nil
 }
 
 // callToResolve checks a command against State. The attempt is nil for a call of an earlier round.

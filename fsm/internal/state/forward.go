@@ -74,6 +74,8 @@ type ForwardCall struct {
 	// RelativeDeadline is the time at which the relative timeout of a wait expires unless it is postponed. It is 0 for any other call.
 	RelativeDeadline      types.Millis
 	RaiseErrors, ReadOnly bool
+	// Cleared means that an operator has confirmed that a call of a finished execution has left no effect.
+	Cleared bool
 	// Declined means that the last failure had command.FailTask.Outdated, and AcceptsLoss that an operator has then run the call again.
 	Declined, AcceptsLoss bool
 	MustPark              bool // the last attempt has set command.FailTask.Park, and the call is not parked yet
@@ -100,6 +102,7 @@ func (x *ForwardCall) fields(f *store.Codec) {
 	store.Str(f, 215, &x.EarlierError)
 	store.Signed(f, 216, &x.FirstDispatch)
 	store.Signed(f, 217, &x.RelativeDeadline)
+	f.Flag(218, &x.Cleared)
 }
 
 // UnreadableSignals holds the signals of one wait that the code could not read. It is never changed in place.
