@@ -27,7 +27,8 @@ const filter = (path: string) => !/^(node_modules|dist|\..*)$/.test(basename(pat
 
 writeFileSync(join(cwd, 'package.json'), '{ "type": "module" }')
 const tarball = await node(local('scripts/pack.js'), '1.2.3', cwd)
-await run('npm', 'install', '--prefer-offline', '--no-audit', '--no-fund', tarball)
+// By default, npm waits longer for an unanswered request than this file may run.
+await run('npm', 'install', '--prefer-offline', '--fetch-timeout=30000', '--no-audit', '--no-fund', tarball)
 mkdirSync(join(cwd, 'node_modules/@types'))
 for (const tool of ['@types/node', 'vitest', 'zod'])
   symlinkSync(local(`node_modules/${tool}`), join(cwd, 'node_modules', tool))
