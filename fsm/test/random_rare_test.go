@@ -28,6 +28,7 @@ func (c *chaos) applyRareCommands() {
 	apply(&command.DeleteDefinition{Name: name, Version: 1})
 	apply(&command.PauseDispatch{}, &command.PauseDispatch{Resume: true})
 	apply(&command.RecordBlockedWorker{Worker: "w", Queues: []command.Queue{"a", "b", name}})
+	apply(declareStep("", "a", objectWith(name)))
 	apply(&command.AcceptLoss{From: 1, To: 2})
 
 	settings := access.NamespaceSettings{Name: name, MaxOpen: 1}
