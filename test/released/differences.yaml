@@ -564,6 +564,14 @@
     - {programs: *sdktest, test: TestArchivedExecutionsAnswerLikeThoseInMemory/FAILED, output: '"digest"'}
     - {programs: *sdktest, test: TestArchivedExecutionsAnswerLikeThoseInMemory/TERMINATED, output: '"digest"'}
 
+- kind: addition
+  change: A parked step also accepts the resolution NOT_HAPPENED.
+  failures:
+    - {programs: [0.6.0 sdk/python/tests/test_forward_only.py], test: "test_retry_skips_a_call_that_needs_resolve[action0-expected0]", output: not_happened}
+    - {programs: [0.6.0 sdk/python/tests/test_forward_only.py], test: "test_retry_skips_a_call_that_needs_resolve[action1-expected1]", output: not_happened}
+    - {programs: [0.6.0 sdk/python/tests/test_forward_only.py], test: "test_retry_skips_a_call_that_needs_resolve[action2-expected2]", output: not_happened}
+    - {programs: [0.6.0 sdk/typescript/test/forward-only.test.ts], test: "retry skips a step without retries, and resolve decides it", output: not-happened}
+
 # Races in released tests
 
 - kind: race
