@@ -21,7 +21,8 @@ func Retries(n int) StepOption {
 }
 
 // RetryDelay sets the delay before the first retry, and the limit for later delays. The defaults are one second and
-// one minute. The declaration panics unless both are whole seconds, and limit is at least first.
+// one minute. It does not limit the number of retries. The declaration panics unless both are whole seconds, and
+// limit is at least first.
 func RetryDelay(first, limit time.Duration) StepOption {
 	return func(o *stepOptions) {
 		d := o.editDefaults()

@@ -5,7 +5,10 @@ import { checkChoice, checkKeys, maxInt32, wholeSeconds } from './validation.js'
 
 /** The retry policy of a step. Durations must be whole seconds. */
 export interface Retries {
-  /** The number of attempts after the first. The default is 5, or 150 for a compensation. */
+  /**
+   * The number of attempts after the first. Without a count, a forward-only function retries the step for 23 hours.
+   * Otherwise the default is 5, or 150 for a compensation.
+   */
   count?: number
   /** The delay before the first retry. The default is 1 second. */
   delay?: Duration

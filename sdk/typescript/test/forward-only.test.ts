@@ -53,6 +53,22 @@ test('a broken step fails the test with its stack, and the order continues after
   await assert.rejects(kit.waitForStall(run), /has ended without a stalled call/)
 })
 
+test('a backoff without a count outlasts an outage', async (t) => {
+  let attempts = 0
+  const hourly = pawl.step('hourly', { retries: { delay: '1h', maxDelay: '1h' } }, () => {
+    if (++attempts <= 8) throw new Error('the bank is down')
+    return 'paid'
+  })
+  const order = afterCharge('pay_hourly', () => hourly())
+  await serve(t)
+  const run = await kit.start(order, undefined)
+  await kit.waitForStall(run)
+  await kit.advance('90m')
+  assert.equal(attempts, 7)
+  await kit.advance('2h')
+  assert.equal(await run.result(), 'paid')
+})
+
 test('detaching a step stalls, and the reason names the remedy', async (t) => {
   const notify = pawl.step('notify', () => {})
   const untyped = notify as unknown as pawl.Fn<void, void> // Only JavaScript allows this call.

@@ -12,16 +12,17 @@ _BACKOFFS = {"exponential": StepDefaults.EXPONENTIAL, "linear": StepDefaults.LIN
 
 @dataclass(frozen=True)
 class Retries:
-    """The retry policy of a step, as in `@pawl.step(retries=pawl.Retries(10, delay=2))`.
+    """The retry policy of a step, as in `@pawl.step(retries=pawl.Retries(delay=2, max_delay=300))`.
 
     Attributes:
-        count: The number of attempts after the first. 0 turns retries off.
+        count: The number of attempts after the first. 0 turns retries off. Without a count, the step keeps the
+            default limit of `step`, so a forward-only function retries it for 23 hours.
         delay: The delay before the first retry. The default is 1 second.
         max_delay: The longest delay. The default is 60 seconds.
         backoff: How the delay grows. The default is "exponential", which doubles it.
     """
 
-    count: int
+    count: int | None = None
     _: KW_ONLY
     delay: Duration | None = None
     max_delay: Duration | None = None
@@ -37,9 +38,10 @@ def step_defaults(retries: int | Retries | None, **timeouts: Duration | None) ->
     if retries is None:
         return defaults
     policy = retries if isinstance(retries, Retries) else Retries(retries)
-    if type(policy.count) is not int or not 0 <= policy.count < 2**31:
-        raise ValueError(f"retries is {policy.count!r}; use an integer of at least 0, or pawl.Retries")
-    defaults.retries = policy.count
+    if policy.count is not None:
+        if type(policy.count) is not int or not 0 <= policy.count < 2**31:
+            raise ValueError(f"retries is {policy.count!r}; use an integer of at least 0, or pawl.Retries")
+        defaults.retries = policy.count
     if policy.delay is not None:
         defaults.retry_delay_seconds = whole_seconds("delay", policy.delay, minimum=0)
     if policy.max_delay is not None:

@@ -42,8 +42,8 @@ class StepOptions(TypedDict, total=False):
     """The retries, timeouts and parking of an agent's steps, as in `pawl.step`.
 
     In a forward-only function, a failing call waits for a fix. Set on_error to "raise" if a fallback model or an error
-    handler must receive the error instead. Without retries, total_timeout or on_error, a call is parked after five
-    retries that have used tokens.
+    handler must receive the error instead. Without a retry count, total_timeout or on_error, a call is parked after
+    five retries that have used tokens.
     """
 
     retries: int | Retries | None
@@ -94,7 +94,10 @@ class AgentSteps:
 
 
 def _is_unlimited(options: StepOptions | None) -> bool:
-    return all((options or {}).get(name) is None for name in ("retries", "total_timeout", "on_error"))
+    options = options or {}
+    retries = options.get("retries")
+    count = retries.count if isinstance(retries, Retries) else retries
+    return count is None and options.get("total_timeout") is None and options.get("on_error") is None
 
 
 def identifier(name: str) -> str:
