@@ -115,7 +115,7 @@ var redirects = map[string]string{
 	"/docs/compensation#fields":                            "/docs/reference/compensation#fields",
 	"/docs/compensation#in-a-function":                     "/docs/compensation#undoing-a-step",
 	"/docs/compensation#operations":                        "/docs/reference/compensation#operations",
-	"/docs/compensation#rerunning-a-function":              "/docs/reference/compensation#rerunning-a-function",
+	"/docs/compensation#rerunning-a-function":              "/docs/internals/repair-rules#rerunning-a-function",
 	"/docs/compensation#retries":                           "/docs/reference/compensation#retries",
 	"/docs/compensation#sequence":                          "/docs/reference/compensation#sequence",
 	"/docs/compensation#which-steps-are-compensated":       "/docs/reference/compensation#which-steps-are-compensated",
@@ -183,6 +183,10 @@ var redirects = map[string]string{
 	"/docs/steps#parking":                      "/docs/classic#parking",
 
 	"/docs/from-temporal#porting-a-patch": "/docs/changing-code#adding-a-step",
+
+	"/docs/reference/repair":                            "/docs/internals/repair-rules",
+	"/docs/reference/compensation#forms-of-compensate":  "/docs/internals/repair-rules#forms-of-compensate",
+	"/docs/reference/compensation#rerunning-a-function": "/docs/internals/repair-rules#rerunning-a-function",
 
 	// Browsers keep the anchor when they follow a redirect, so the target page needs the anchors of the old page.
 	"/docs/recipes": "/docs/from-temporal",

@@ -230,7 +230,7 @@ func (w policyRig) admissionResult(b command.Body, others []types.ExecID) string
 }
 
 func TestEveryWayToStartFollowsTheManual(t *testing.T) {
-	page, err := os.ReadFile("../../docs/reference/policies.md")
+	page, err := os.ReadFile("../../docs/internals/policies.md")
 	_, table, found := strings.Cut(strings.ReplaceAll(string(page), "`", ""), "\n| Way ")
 	if !found {
 		t.Fatalf("found no table in the manual: %v", err)

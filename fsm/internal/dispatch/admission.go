@@ -12,7 +12,7 @@ import (
 )
 
 // Admit is the only function that lets an execution begin or resume under a policy or a rateLimitConfig. The table in
-// docs/reference/policies.md lists every path to it.
+// docs/internals/policies.md lists every path to it.
 //
 // Queues, revivals and the deadlock search work with any state.LimitKey that counts executions. A new kind of limit
 // needs a key in evalStartLimit, a rule in StartRule, and a decision in LenderOf on whether its permits can be
