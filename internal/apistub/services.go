@@ -637,46 +637,55 @@ func (UnimplementedFunctionServiceHandler) Calls(context.Context, *v1.ListCallsR
 
 // The full name of BuildService, and the URL paths of its RPCs.
 const (
-	BuildServiceName                    = "pawl.api.v1.BuildService"
-	BuildServiceRegisterProcedure       = "/pawl.api.v1.BuildService/Register"
-	BuildServicePromoteProcedure        = "/pawl.api.v1.BuildService/Promote"
-	BuildServiceSetWakerProcedure       = "/pawl.api.v1.BuildService/SetWaker"
-	BuildServiceListProcedure           = "/pawl.api.v1.BuildService/List"
-	BuildServiceGetProcedure            = "/pawl.api.v1.BuildService/Get"
-	BuildServiceListExecutionsProcedure = "/pawl.api.v1.BuildService/ListExecutions"
-	BuildServiceReplayProcedure         = "/pawl.api.v1.BuildService/Replay"
-	BuildServiceDeleteProcedure         = "/pawl.api.v1.BuildService/Delete"
+	BuildServiceName                         = "pawl.api.v1.BuildService"
+	BuildServiceRegisterProcedure            = "/pawl.api.v1.BuildService/Register"
+	BuildServiceRegisterApplicationProcedure = "/pawl.api.v1.BuildService/RegisterApplication"
+	BuildServicePromoteProcedure             = "/pawl.api.v1.BuildService/Promote"
+	BuildServiceSetWakerProcedure            = "/pawl.api.v1.BuildService/SetWaker"
+	BuildServiceListProcedure                = "/pawl.api.v1.BuildService/List"
+	BuildServiceGetProcedure                 = "/pawl.api.v1.BuildService/Get"
+	BuildServiceListExecutionsProcedure      = "/pawl.api.v1.BuildService/ListExecutions"
+	BuildServiceReplayProcedure              = "/pawl.api.v1.BuildService/Replay"
+	BuildServiceDeleteProcedure              = "/pawl.api.v1.BuildService/Delete"
 )
 
 // NewBuildServiceClient returns a client of pawl.api.v1.BuildService.
 func NewBuildServiceClient(httpClient connect.HTTPClient, baseURL string, options ...connect.ClientOption) apiv1client.BuildServiceClient {
 	b := newClientBuilder(v1.File_pawl_api_v1_build_proto.Services().ByName("BuildService"), httpClient, baseURL, options)
 	return &buildServiceClient{
-		rpcRegister:       b.unary("Register", connect.IdempotencyIdempotent, (*v1.RegisterBuildResponse)(nil)),
-		rpcPromote:        b.unary("Promote", connect.IdempotencyUnknown, (*v1.PromoteBuildResponse)(nil)),
-		rpcSetWaker:       b.unary("SetWaker", connect.IdempotencyUnknown, (*v1.SetWakerResponse)(nil)),
-		rpcList:           b.unary("List", connect.IdempotencyNoSideEffects, (*v1.ListBuildsResponse)(nil)),
-		rpcGet:            b.unary("Get", connect.IdempotencyNoSideEffects, (*v1.GetBuildResponse)(nil)),
-		rpcListExecutions: b.unary("ListExecutions", connect.IdempotencyNoSideEffects, (*v1.ListBuildExecutionsResponse)(nil)),
-		rpcReplay:         b.unary("Replay", connect.IdempotencyIdempotent, (*v1.ReplayOnBuildResponse)(nil)),
-		rpcDelete:         b.unary("Delete", connect.IdempotencyUnknown, (*v1.DeleteBuildResponse)(nil)),
+		rpcRegister:            b.unary("Register", connect.IdempotencyIdempotent, (*v1.RegisterBuildResponse)(nil)),
+		rpcRegisterApplication: b.unary("RegisterApplication", connect.IdempotencyIdempotent, (*v1.RegisterApplicationResponse)(nil)),
+		rpcPromote:             b.unary("Promote", connect.IdempotencyUnknown, (*v1.PromoteBuildResponse)(nil)),
+		rpcSetWaker:            b.unary("SetWaker", connect.IdempotencyUnknown, (*v1.SetWakerResponse)(nil)),
+		rpcList:                b.unary("List", connect.IdempotencyNoSideEffects, (*v1.ListBuildsResponse)(nil)),
+		rpcGet:                 b.unary("Get", connect.IdempotencyNoSideEffects, (*v1.GetBuildResponse)(nil)),
+		rpcListExecutions:      b.unary("ListExecutions", connect.IdempotencyNoSideEffects, (*v1.ListBuildExecutionsResponse)(nil)),
+		rpcReplay:              b.unary("Replay", connect.IdempotencyIdempotent, (*v1.ReplayOnBuildResponse)(nil)),
+		rpcDelete:              b.unary("Delete", connect.IdempotencyUnknown, (*v1.DeleteBuildResponse)(nil)),
 	}
 }
 
 type buildServiceClient struct {
-	rpcRegister       unaryClient
-	rpcPromote        unaryClient
-	rpcSetWaker       unaryClient
-	rpcList           unaryClient
-	rpcGet            unaryClient
-	rpcListExecutions unaryClient
-	rpcReplay         unaryClient
-	rpcDelete         unaryClient
+	rpcRegister            unaryClient
+	rpcRegisterApplication unaryClient
+	rpcPromote             unaryClient
+	rpcSetWaker            unaryClient
+	rpcList                unaryClient
+	rpcGet                 unaryClient
+	rpcListExecutions      unaryClient
+	rpcReplay              unaryClient
+	rpcDelete              unaryClient
 }
 
 func (c *buildServiceClient) Register(ctx context.Context, req *v1.RegisterBuildRequest) (*v1.RegisterBuildResponse, error) {
 	res, err := c.rpcRegister.call(ctx, req)
 	typed, _ := res.(*v1.RegisterBuildResponse)
+	return typed, err
+}
+
+func (c *buildServiceClient) RegisterApplication(ctx context.Context, req *v1.RegisterApplicationRequest) (*v1.RegisterApplicationResponse, error) {
+	res, err := c.rpcRegisterApplication.call(ctx, req)
+	typed, _ := res.(*v1.RegisterApplicationResponse)
 	return typed, err
 }
 
@@ -725,6 +734,7 @@ func (c *buildServiceClient) Delete(ctx context.Context, req *v1.DeleteBuildRequ
 // BuildServiceHandler is an implementation of pawl.api.v1.BuildService.
 type BuildServiceHandler interface {
 	Register(context.Context, *v1.RegisterBuildRequest) (*v1.RegisterBuildResponse, error)
+	RegisterApplication(context.Context, *v1.RegisterApplicationRequest) (*v1.RegisterApplicationResponse, error)
 	Promote(context.Context, *v1.PromoteBuildRequest) (*v1.PromoteBuildResponse, error)
 	SetWaker(context.Context, *v1.SetWakerRequest) (*v1.SetWakerResponse, error)
 	List(context.Context, *v1.ListBuildsRequest) (*v1.ListBuildsResponse, error)
@@ -739,6 +749,9 @@ func NewBuildServiceHandler(service BuildServiceHandler, options ...connect.Hand
 	h := newServiceHandler(v1.File_pawl_api_v1_build_proto.Services().ByName("BuildService"), options)
 	h.addUnary("Register", connect.IdempotencyIdempotent, (*v1.RegisterBuildRequest)(nil), func(ctx context.Context, req proto.Message) (proto.Message, error) {
 		return service.Register(ctx, req.(*v1.RegisterBuildRequest))
+	})
+	h.addUnary("RegisterApplication", connect.IdempotencyIdempotent, (*v1.RegisterApplicationRequest)(nil), func(ctx context.Context, req proto.Message) (proto.Message, error) {
+		return service.RegisterApplication(ctx, req.(*v1.RegisterApplicationRequest))
 	})
 	h.addUnary("Promote", connect.IdempotencyUnknown, (*v1.PromoteBuildRequest)(nil), func(ctx context.Context, req proto.Message) (proto.Message, error) {
 		return service.Promote(ctx, req.(*v1.PromoteBuildRequest))
@@ -769,6 +782,10 @@ type UnimplementedBuildServiceHandler struct{}
 
 func (UnimplementedBuildServiceHandler) Register(context.Context, *v1.RegisterBuildRequest) (*v1.RegisterBuildResponse, error) {
 	return nil, unimplemented("pawl.api.v1.BuildService.Register")
+}
+
+func (UnimplementedBuildServiceHandler) RegisterApplication(context.Context, *v1.RegisterApplicationRequest) (*v1.RegisterApplicationResponse, error) {
+	return nil, unimplemented("pawl.api.v1.BuildService.RegisterApplication")
 }
 
 func (UnimplementedBuildServiceHandler) Promote(context.Context, *v1.PromoteBuildRequest) (*v1.PromoteBuildResponse, error) {

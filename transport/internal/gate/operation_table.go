@@ -122,7 +122,7 @@ func buildOperations() []Operation {
 	return slices.Concat(
 		scoped(needs(access.ExecutionRead), unaryCall, rpc.BuildServiceListExecutionsProcedure),
 		scoped(needs(access.ExecutionOperate).and(access.ExecutionRead), waitCall, rpc.BuildServiceReplayProcedure),
-		scoped(registerFunction, unaryCall, rpc.BuildServiceRegisterProcedure),
+		scoped(registerFunction, unaryCall, rpc.BuildServiceRegisterProcedure, rpc.BuildServiceRegisterApplicationProcedure),
 		scoped(needs(access.DefinitionRead), unaryCall, rpc.BuildServiceListProcedure, rpc.BuildServiceGetProcedure),
 		scoped(needs(access.DefinitionWrite), unaryCall, rpc.BuildServiceDeleteProcedure),
 	)

@@ -32,6 +32,7 @@ export interface Calls {
   'Function.Features': [ListFeaturesRequest, ListFeaturesResponse]
   'Function.Calls': [ListCallsRequest, ListCallsResponse]
   'Build.Register': [RegisterBuildRequest, RegisterBuildResponse]
+  'Build.RegisterApplication': [RegisterApplicationRequest, RegisterApplicationResponse]
   'Build.Promote': [PromoteBuildRequest, PromoteBuildResponse]
   'Build.SetWaker': [SetWakerRequest, SetWakerResponse]
   'Build.List': [ListBuildsRequest, ListBuildsResponse]
@@ -245,7 +246,7 @@ export type UncertainCallKind = 'KIND_UNSPECIFIED' | 'UNKNOWN_OUTCOME' | 'ASSUME
 export type UncertainCallOutcome = 'OUTCOME_UNSPECIFIED' | 'COMPLETED' | 'UNKNOWN' | 'POSSIBLY_UNDONE'
 export type CallKind = 'CALL_KIND_UNSPECIFIED' | 'CALL_KIND_STEP' | 'CALL_KIND_TASK' | 'CALL_KIND_CHILD' | 'CALL_KIND_START' | 'CALL_KIND_SLEEP' | 'CALL_KIND_SIGNAL' | 'CALL_KIND_VALUE' | 'CALL_KIND_STATE' | 'CALL_KIND_COMPENSATION' | 'CALL_KIND_CANCELLATION' | 'CALL_KIND_REQUEST' | 'CALL_KIND_REPLY' | 'CALL_KIND_CALLBACK' | 'CALL_KIND_SEND'
 export type FunctionRules = 'FUNCTION_RULES_UNSPECIFIED' | 'FUNCTION_RULES_V0_3' | 'FUNCTION_RULES_V0_4' | 'FUNCTION_RULES_V0_6'
-export interface RegisterFunctionRequest { name?: string; version?: number; protocol?: number; triggers?: TriggerList; requests?: RequestDeclaration[]; entity?: string; tool?: ToolDeclaration; strict?: boolean; domain?: string; forwardOnly?: boolean; settings?: FunctionSettings; inputFields?: string; stateFields?: string; stateVersion?: number; fields?: PayloadFields; }
+export interface RegisterFunctionRequest { name?: string; version?: number; protocol?: number; triggers?: TriggerList; requests?: RequestDeclaration[]; entity?: string; tool?: ToolDeclaration; strict?: boolean; domain?: string; forwardOnly?: boolean; settings?: FunctionSettings; inputFields?: string; stateFields?: string; stateVersion?: number; fields?: PayloadFields; application?: string; }
 export interface PayloadFields { input?: string; result?: string; }
 export interface FunctionSettings { timeLimitSeconds?: string; maskedFields?: string[]; description?: string; inputSchema?: string; }
 export interface ToolDeclaration { enabled?: boolean; description?: string; inputSchema?: string; outputSchema?: string; }
@@ -257,8 +258,8 @@ export interface CronTrigger { expression?: string; zone?: string; input?: strin
 export interface EventTrigger { event?: string; condition?: string; key?: string; }
 export interface Declaration { name?: string; state?: DeclarationState; warning?: string; }
 export type DeclarationState = 'STATE_UNSPECIFIED' | 'ACTIVE' | 'EDITED' | 'PAUSED' | 'DELETED' | 'OUTDATED' | 'DENIED' | 'SKIPPED'
-export interface RegisterStepsRequest { steps?: StepDefaults[]; domain?: string; program?: string; }
-export interface StepDefaults { name?: string; retries?: number; retryDelaySeconds?: number; maxRetryDelaySeconds?: number; backoff?: StepDefaultsBackoff; timeoutSeconds?: number; totalTimeoutSeconds?: number; progressTimeoutSeconds?: number; park?: boolean; fields?: PayloadFields; }
+export interface RegisterStepsRequest { steps?: StepDefaults[]; domain?: string; program?: string; application?: string; }
+export interface StepDefaults { name?: string; retries?: number; retryDelaySeconds?: number; maxRetryDelaySeconds?: number; backoff?: StepDefaultsBackoff; timeoutSeconds?: number; totalTimeoutSeconds?: number; progressTimeoutSeconds?: number; park?: boolean; fields?: PayloadFields; compensation?: string; alsoRemote?: boolean; }
 export type StepDefaultsBackoff = 'BACKOFF_UNSPECIFIED' | 'FIXED' | 'LINEAR' | 'EXPONENTIAL'
 export interface RegisterStepsResponse { declarations?: Declaration[]; position?: string; }
 export interface ListTriggersRequest { name?: string; read?: Read; }
@@ -287,7 +288,7 @@ export interface CancelFunction { }
 export interface ContinueFunction { input?: string; compensations?: ContinueFunctionCompensations; }
 export type ContinueFunctionCompensations = 'HOLD' | 'KEEP' | 'DISCARD'
 export interface AdvanceResult { entries?: number; released?: boolean; calls?: CallReceipt[]; }
-export interface CallReceipt { id?: number; taskId?: string; lease?: string; responseMillis?: string; idempotencyKey?: string; traceparent?: string; }
+export interface CallReceipt { id?: number; taskId?: string; lease?: string; responseMillis?: string; idempotencyKey?: string; traceparent?: string; warning?: string; }
 export interface ReadReport { from?: number; aboveEntry?: number; protocol?: number; functionLease?: string; orderedInbox?: boolean; inputs?: boolean; }
 export interface Waker { sink?: string; max?: number; statusUnknown?: boolean; invocations?: number; problem?: string; retryAt?: string; }
 export interface SetWakerRequest { name?: string; sink?: string; max?: number; requestId?: string; dryRun?: boolean; }
@@ -297,10 +298,14 @@ export type BuildStatus = 'STATUS_UNSPECIFIED' | 'REGISTERED' | 'CANARY' | 'CURR
 export interface BuildOutcomes { completed?: string; failed?: string; terminated?: string; failureRate?: number; meanDurationMillis?: string; open?: string; stalled?: string; parked?: string; }
 export interface RegisterBuildRequest { name?: string; functions?: RegisterFunctionRequest[]; steps?: StepDefaults[]; domainSteps?: string[]; }
 export interface RegisterBuildResponse { status?: BuildStatus; warnings?: string[]; position?: string; }
+export interface RegisterApplicationRequest { name?: string; functions?: RegisterFunctionRequest[]; steps?: string[]; sharedSteps?: string[]; prune?: boolean; }
+export interface RegisterApplicationResponse { warnings?: string[]; removed?: string[]; position?: string; }
+export interface NamedApplication { name?: string; workers?: string[]; names?: DeclaredName[]; }
+export interface DeclaredName { kind?: string; name?: string; owner?: string; shared?: boolean; served?: boolean; }
 export interface PromoteBuildRequest { name?: string; percent?: number; force?: boolean; take?: boolean; requestId?: string; dryRun?: boolean; skipWorkerCheck?: boolean; release?: string[]; }
 export interface PromoteBuildResponse { build?: Build; replaced?: string[]; warnings?: string[]; position?: string; }
 export interface ListBuildsRequest { application?: string; read?: Read; }
-export interface ListBuildsResponse { builds?: Build[]; unreached?: string[]; position?: string; }
+export interface ListBuildsResponse { builds?: Build[]; unreached?: string[]; position?: string; applications?: NamedApplication[]; }
 export interface GetBuildRequest { name?: string; read?: Read; }
 export interface GetBuildResponse { build?: Build; position?: string; }
 export interface DeleteBuildRequest { name?: string; requestId?: string; dryRun?: boolean; }
@@ -366,8 +371,9 @@ export interface PollTasksResponse { tasks?: LeasedTask[]; }
 export interface ResolveParkedRequest { action?: ResolveParkedRequestAction; step?: string; definition?: string; executionId?: string; ref?: string; result?: string; reason?: string; dryRun?: boolean; requestId?: string; newWork?: boolean; sameAs?: string; }
 export type ResolveParkedRequestAction = 'ACTION_UNSPECIFIED' | 'RESUME' | 'FAIL' | 'COMPLETE'
 export interface ResolveParkedResponse { count?: number; position?: string; }
-export interface Execution { id?: string; definition?: string; version?: number; status?: ExecutionStatus; reason?: string; created?: string; updated?: string; ended?: string; input?: string; output?: string; variables?: string; correlation?: string; priority?: number; key?: string; createdBy?: string; parentTaskId?: string; failedRefs?: string[]; failedTaskId?: string; taskCount?: number; unreadMessageCount?: number; failureWorkflowId?: string; failedExecutionId?: string; failureWorkflowError?: string; startedBy?: string; function?: boolean; canceling?: boolean; supersededBy?: string; policy?: string; policyKey?: string; compensating?: boolean; compensated?: boolean; traceId?: string; traceUrl?: string; stalled?: boolean; stallReason?: string; failedCompensations?: number; changedArguments?: string[]; context?: Record<string, string>; stallError?: string; delayedUntil?: string; entity?: string; entityKey?: string; requestFunction?: string; requestTargetId?: string; parkedCalls?: number; unknownOutcomes?: number; assumedRetries?: number; differentInputs?: number; remainingEffects?: number; undeliveredCalls?: number; uncertainCalls?: UncertainCall[]; build?: string; earlierRoundCompensations?: number; forwardOnly?: boolean; stalledAt?: string; blockingStall?: string; canceled?: boolean; caughtCancellations?: number; }
+export interface Execution { id?: string; definition?: string; version?: number; status?: ExecutionStatus; reason?: string; created?: string; updated?: string; ended?: string; input?: string; output?: string; variables?: string; correlation?: string; priority?: number; key?: string; createdBy?: string; parentTaskId?: string; failedRefs?: string[]; failedTaskId?: string; taskCount?: number; unreadMessageCount?: number; failureWorkflowId?: string; failedExecutionId?: string; failureWorkflowError?: string; startedBy?: string; function?: boolean; canceling?: boolean; supersededBy?: string; policy?: string; policyKey?: string; compensating?: boolean; compensated?: boolean; traceId?: string; traceUrl?: string; stalled?: boolean; stallReason?: string; failedCompensations?: number; changedArguments?: string[]; context?: Record<string, string>; stallError?: string; delayedUntil?: string; entity?: string; entityKey?: string; requestFunction?: string; requestTargetId?: string; parkedCalls?: number; unknownOutcomes?: number; assumedRetries?: number; differentInputs?: number; remainingEffects?: number; undeliveredCalls?: number; uncertainCalls?: UncertainCall[]; build?: string; earlierRoundCompensations?: number; forwardOnly?: boolean; stalledAt?: string; blockingStall?: string; canceled?: boolean; caughtCancellations?: number; application?: string; missingCompensations?: MissingCompensation[]; }
 export type ExecutionStatus = 'STATUS_UNSPECIFIED' | 'RUNNING' | 'PAUSED' | 'COMPLETED' | 'FAILED' | 'TIMED_OUT' | 'TERMINATED'
+export interface MissingCompensation { ref?: string; step?: string; compensation?: string; }
 export interface UnreadMessage { id?: string; received?: string; body?: string; name?: string; requestExecutionId?: string; }
 export interface StartExecutionRequest { name?: string; version?: number; input?: string; key?: string; strategy?: StartExecutionRequestStrategy; correlation?: string; priority?: number; taskToDomain?: Record<string, string>; definition?: string; createdBy?: string; requestId?: string; job?: boolean; traceparent?: string; tracestate?: string; context?: Record<string, string>; delayMillis?: string; build?: string; }
 export type StartExecutionRequestStrategy = 'FAIL' | 'RETURN_EXISTING' | 'FAIL_ON_RUNNING'
@@ -641,13 +647,14 @@ export interface ListVariablesResponse { variables?: Setting[]; position?: strin
 export interface DeleteVariableRequest { name?: string; requestId?: string; }
 export interface DeleteVariableResponse { position?: string; }
 export interface ListWorkersRequest { clashes?: boolean; }
-export interface ListWorkersResponse { workers?: Worker[]; unreached?: string[]; clashes?: StepClash[]; conflicts?: NameConflict[]; }
+export interface ListWorkersResponse { workers?: Worker[]; unreached?: string[]; clashes?: StepClash[]; conflicts?: NameConflict[]; advice?: ServiceAdvice[]; }
+export interface ServiceAdvice { problem?: string; remedy?: string; }
 export interface NameConflict { kind?: string; name?: string; owner?: string; other?: string; build?: string; }
 export interface StepClash { queue?: string; workers?: string[]; stepWorker?: string; unrestrictedTasks?: boolean; inWorkflow?: boolean; defaultsInCode?: boolean; }
-export interface Worker { name?: string; node?: string; queues?: string[]; polls?: boolean; free?: number; leased?: number; rate?: number; seen?: string; blockedMillis?: string; blockedQueues?: string[]; overdue?: number; busiestStep?: string; busiestStepSlots?: number; }
+export interface Worker { name?: string; node?: string; queues?: string[]; polls?: boolean; free?: number; leased?: number; rate?: number; seen?: string; blockedMillis?: string; blockedQueues?: string[]; overdue?: number; busiestStep?: string; busiestStepSlots?: number; application?: string; }
 export interface WorkRequest { hello?: Hello; credit?: number; reports?: Report[]; heartbeat?: Heartbeat; }
 export interface Heartbeat { received?: string; leases?: string[]; blockedMillis?: string; blockedQueues?: string[]; }
-export interface Hello { worker?: string; queues?: string[]; held?: HeldLease[]; returnOthers?: boolean; stream?: string; leaseMillis?: string; leaseOverrides?: boolean; functionProtocol?: number; heartbeatMillis?: string; local?: HeldLease[]; sharedSteps?: string[]; otherFunctions?: string[]; }
+export interface Hello { worker?: string; queues?: string[]; held?: HeldLease[]; returnOthers?: boolean; stream?: string; leaseMillis?: string; leaseOverrides?: boolean; functionProtocol?: number; heartbeatMillis?: string; local?: HeldLease[]; sharedSteps?: string[]; otherFunctions?: string[]; application?: string; }
 export interface HeldLease { call?: string; taskId?: string; lease?: string; responseMillis?: string; }
 export interface Report { call?: string; taskId?: string; lease?: string; complete?: CompleteReport; fail?: FailReport; progress?: ProgressReport; extend?: ExtendReport; return?: ReturnReport; advance?: AdvanceReport; read?: ReadReport; }
 export interface CompleteReport { output?: string; }

@@ -20,7 +20,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file pawl/api/v1/build.proto.
  */
 export const file_pawl_api_v1_build: GenFile = /*@__PURE__*/
-  fileDesc("ChdwYXdsL2FwaS92MS9idWlsZC5wcm90bxILcGF3bC5hcGkudjEi2QUKBUJ1aWxkEgwKBG5hbWUYASABKAkSEwoLYXBwbGljYXRpb24YAiABKAkSKQoGc3RhdHVzGAMgASgOMhkucGF3bC5hcGkudjEuQnVpbGQuU3RhdHVzEg8KB3BlcmNlbnQYBCABKAUSKwoHY3JlYXRlZBgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIcHJvbW90ZWQYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhcKD29wZW5fZXhlY3V0aW9ucxgHIAEoAxISCgpvcGVuX3Rhc2tzGAggASgDEg8KB3dvcmtlcnMYCSADKAkSEQoJZnVuY3Rpb25zGAogAygJEg0KBXN0ZXBzGAsgAygJEhAKCHVuc2VydmVkGAwgAygJEikKBXRvdGFsGA0gASgLMhoucGF3bC5hcGkudjEuQnVpbGRPdXRjb21lcxIqCgZyZWNlbnQYDiABKAsyGi5wYXdsLmFwaS52MS5CdWlsZE91dGNvbWVzEjAKDHJlY2VudF9zaW5jZRgPIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDwoHZHJhaW5lZBgQIAEoCBIQCghwcmV2aW91cxgRIAEoCBISCgp1bmFzc2lnbmVkGBIgASgDEhAKCGJsb2NrZXJzGBMgAygJEiEKBXdha2VyGB4gASgLMhIucGF3bC5hcGkudjEuV2FrZXISEQoJdW5oZWFsdGh5GCggASgIEhwKFG1pc3Nlc19vdXRzaWRlX2NhbGxzGCkgASgIEhgKEHN0YWxsc190cnVuY2F0ZWQYKiABKAgiZAoGU3RhdHVzEhYKElNUQVRVU19VTlNQRUNJRklFRBAAEg4KClJFR0lTVEVSRUQQARIKCgZDQU5BUlkQAhILCgdDVVJSRU5UEAMSDAoIRFJBSU5JTkcQBBILCgdEUkFJTkVEEAUiqQEKDUJ1aWxkT3V0Y29tZXMSEQoJY29tcGxldGVkGAEgASgDEg4KBmZhaWxlZBgCIAEoAxISCgp0ZXJtaW5hdGVkGAMgASgDEhQKDGZhaWx1cmVfcmF0ZRgEIAEoARIcChRtZWFuX2R1cmF0aW9uX21pbGxpcxgFIAEoAxIMCgRvcGVuGAYgASgDEg8KB3N0YWxsZWQYByABKAMSDgoGcGFya2VkGAggASgDIp0BChRSZWdpc3RlckJ1aWxkUmVxdWVzdBIMCgRuYW1lGAEgASgJEjcKCWZ1bmN0aW9ucxgCIAMoCzIkLnBhd2wuYXBpLnYxLlJlZ2lzdGVyRnVuY3Rpb25SZXF1ZXN0EigKBXN0ZXBzGAMgAygLMhkucGF3bC5hcGkudjEuU3RlcERlZmF1bHRzEhQKDGRvbWFpbl9zdGVwcxgEIAMoCSJmChVSZWdpc3RlckJ1aWxkUmVzcG9uc2USKQoGc3RhdHVzGAEgASgOMhkucGF3bC5hcGkudjEuQnVpbGQuU3RhdHVzEhAKCHdhcm5pbmdzGAIgAygJEhAKCHBvc2l0aW9uGAMgASgJIrMBChNQcm9tb3RlQnVpbGRSZXF1ZXN0EgwKBG5hbWUYASABKAkSFAoHcGVyY2VudBgCIAEoBUgAiAEBEg0KBWZvcmNlGAMgASgIEgwKBHRha2UYBCABKAgSEgoKcmVxdWVzdF9pZBgFIAEoCRIPCgdkcnlfcnVuGAYgASgIEhkKEXNraXBfd29ya2VyX2NoZWNrGBQgASgIEg8KB3JlbGVhc2UYFSADKAlCCgoIX3BlcmNlbnQibwoUUHJvbW90ZUJ1aWxkUmVzcG9uc2USIQoFYnVpbGQYASABKAsyEi5wYXdsLmFwaS52MS5CdWlsZBIQCghyZXBsYWNlZBgCIAMoCRIQCgh3YXJuaW5ncxgDIAMoCRIQCghwb3NpdGlvbhgEIAEoCSJJChFMaXN0QnVpbGRzUmVxdWVzdBITCgthcHBsaWNhdGlvbhgBIAEoCRIfCgRyZWFkGAIgASgLMhEucGF3bC5hcGkudjEuUmVhZCJdChJMaXN0QnVpbGRzUmVzcG9uc2USIgoGYnVpbGRzGAEgAygLMhIucGF3bC5hcGkudjEuQnVpbGQSEQoJdW5yZWFjaGVkGAIgAygJEhAKCHBvc2l0aW9uGAMgASgJIkAKD0dldEJ1aWxkUmVxdWVzdBIMCgRuYW1lGAEgASgJEh8KBHJlYWQYAiABKAsyES5wYXdsLmFwaS52MS5SZWFkIkcKEEdldEJ1aWxkUmVzcG9uc2USIQoFYnVpbGQYASABKAsyEi5wYXdsLmFwaS52MS5CdWlsZBIQCghwb3NpdGlvbhgCIAEoCSJHChJEZWxldGVCdWlsZFJlcXVlc3QSDAoEbmFtZRgBIAEoCRISCgpyZXF1ZXN0X2lkGAIgASgJEg8KB2RyeV9ydW4YAyABKAgiJwoTRGVsZXRlQnVpbGRSZXNwb25zZRIQCghwb3NpdGlvbhgBIAEoCTKjBQoMQnVpbGRTZXJ2aWNlElYKCFJlZ2lzdGVyEiEucGF3bC5hcGkudjEuUmVnaXN0ZXJCdWlsZFJlcXVlc3QaIi5wYXdsLmFwaS52MS5SZWdpc3RlckJ1aWxkUmVzcG9uc2UiA5ACAhJOCgdQcm9tb3RlEiAucGF3bC5hcGkudjEuUHJvbW90ZUJ1aWxkUmVxdWVzdBohLnBhd2wuYXBpLnYxLlByb21vdGVCdWlsZFJlc3BvbnNlEkcKCFNldFdha2VyEhwucGF3bC5hcGkudjEuU2V0V2FrZXJSZXF1ZXN0Gh0ucGF3bC5hcGkudjEuU2V0V2FrZXJSZXNwb25zZRJMCgRMaXN0Eh4ucGF3bC5hcGkudjEuTGlzdEJ1aWxkc1JlcXVlc3QaHy5wYXdsLmFwaS52MS5MaXN0QnVpbGRzUmVzcG9uc2UiA5ACARJHCgNHZXQSHC5wYXdsLmFwaS52MS5HZXRCdWlsZFJlcXVlc3QaHS5wYXdsLmFwaS52MS5HZXRCdWlsZFJlc3BvbnNlIgOQAgESaAoOTGlzdEV4ZWN1dGlvbnMSJy5wYXdsLmFwaS52MS5MaXN0QnVpbGRFeGVjdXRpb25zUmVxdWVzdBooLnBhd2wuYXBpLnYxLkxpc3RCdWlsZEV4ZWN1dGlvbnNSZXNwb25zZSIDkAIBElQKBlJlcGxheRIhLnBhd2wuYXBpLnYxLlJlcGxheU9uQnVpbGRSZXF1ZXN0GiIucGF3bC5hcGkudjEuUmVwbGF5T25CdWlsZFJlc3BvbnNlIgOQAgISSwoGRGVsZXRlEh8ucGF3bC5hcGkudjEuRGVsZXRlQnVpbGRSZXF1ZXN0GiAucGF3bC5hcGkudjEuRGVsZXRlQnVpbGRSZXNwb25zZUI0WjJnaXRodWIuY29tL3Bhd2xocS9wYXdsL3Byb3RvL2dlbi9wYXdsL2FwaS92MTthcGl2MWIGcHJvdG8z", [file_google_protobuf_timestamp, file_pawl_api_v1_common, file_pawl_api_v1_drain, file_pawl_api_v1_function, file_pawl_api_v1_waker]);
+  fileDesc("ChdwYXdsL2FwaS92MS9idWlsZC5wcm90bxILcGF3bC5hcGkudjEi2QUKBUJ1aWxkEgwKBG5hbWUYASABKAkSEwoLYXBwbGljYXRpb24YAiABKAkSKQoGc3RhdHVzGAMgASgOMhkucGF3bC5hcGkudjEuQnVpbGQuU3RhdHVzEg8KB3BlcmNlbnQYBCABKAUSKwoHY3JlYXRlZBgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIcHJvbW90ZWQYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhcKD29wZW5fZXhlY3V0aW9ucxgHIAEoAxISCgpvcGVuX3Rhc2tzGAggASgDEg8KB3dvcmtlcnMYCSADKAkSEQoJZnVuY3Rpb25zGAogAygJEg0KBXN0ZXBzGAsgAygJEhAKCHVuc2VydmVkGAwgAygJEikKBXRvdGFsGA0gASgLMhoucGF3bC5hcGkudjEuQnVpbGRPdXRjb21lcxIqCgZyZWNlbnQYDiABKAsyGi5wYXdsLmFwaS52MS5CdWlsZE91dGNvbWVzEjAKDHJlY2VudF9zaW5jZRgPIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDwoHZHJhaW5lZBgQIAEoCBIQCghwcmV2aW91cxgRIAEoCBISCgp1bmFzc2lnbmVkGBIgASgDEhAKCGJsb2NrZXJzGBMgAygJEiEKBXdha2VyGB4gASgLMhIucGF3bC5hcGkudjEuV2FrZXISEQoJdW5oZWFsdGh5GCggASgIEhwKFG1pc3Nlc19vdXRzaWRlX2NhbGxzGCkgASgIEhgKEHN0YWxsc190cnVuY2F0ZWQYKiABKAgiZAoGU3RhdHVzEhYKElNUQVRVU19VTlNQRUNJRklFRBAAEg4KClJFR0lTVEVSRUQQARIKCgZDQU5BUlkQAhILCgdDVVJSRU5UEAMSDAoIRFJBSU5JTkcQBBILCgdEUkFJTkVEEAUiqQEKDUJ1aWxkT3V0Y29tZXMSEQoJY29tcGxldGVkGAEgASgDEg4KBmZhaWxlZBgCIAEoAxISCgp0ZXJtaW5hdGVkGAMgASgDEhQKDGZhaWx1cmVfcmF0ZRgEIAEoARIcChRtZWFuX2R1cmF0aW9uX21pbGxpcxgFIAEoAxIMCgRvcGVuGAYgASgDEg8KB3N0YWxsZWQYByABKAMSDgoGcGFya2VkGAggASgDIp0BChRSZWdpc3RlckJ1aWxkUmVxdWVzdBIMCgRuYW1lGAEgASgJEjcKCWZ1bmN0aW9ucxgCIAMoCzIkLnBhd2wuYXBpLnYxLlJlZ2lzdGVyRnVuY3Rpb25SZXF1ZXN0EigKBXN0ZXBzGAMgAygLMhkucGF3bC5hcGkudjEuU3RlcERlZmF1bHRzEhQKDGRvbWFpbl9zdGVwcxgEIAMoCSJmChVSZWdpc3RlckJ1aWxkUmVzcG9uc2USKQoGc3RhdHVzGAEgASgOMhkucGF3bC5hcGkudjEuQnVpbGQuU3RhdHVzEhAKCHdhcm5pbmdzGAIgAygJEhAKCHBvc2l0aW9uGAMgASgJIpcBChpSZWdpc3RlckFwcGxpY2F0aW9uUmVxdWVzdBIMCgRuYW1lGAEgASgJEjcKCWZ1bmN0aW9ucxgCIAMoCzIkLnBhd2wuYXBpLnYxLlJlZ2lzdGVyRnVuY3Rpb25SZXF1ZXN0Eg0KBXN0ZXBzGAMgAygJEhQKDHNoYXJlZF9zdGVwcxgEIAMoCRINCgVwcnVuZRgFIAEoCCJSChtSZWdpc3RlckFwcGxpY2F0aW9uUmVzcG9uc2USEAoId2FybmluZ3MYASADKAkSDwoHcmVtb3ZlZBgCIAMoCRIQCghwb3NpdGlvbhgDIAEoCSJbChBOYW1lZEFwcGxpY2F0aW9uEgwKBG5hbWUYASABKAkSDwoHd29ya2VycxgCIAMoCRIoCgVuYW1lcxgDIAMoCzIZLnBhd2wuYXBpLnYxLkRlY2xhcmVkTmFtZSJZCgxEZWNsYXJlZE5hbWUSDAoEa2luZBgBIAEoCRIMCgRuYW1lGAIgASgJEg0KBW93bmVyGAMgASgJEg4KBnNoYXJlZBgEIAEoCBIOCgZzZXJ2ZWQYBSABKAgiswEKE1Byb21vdGVCdWlsZFJlcXVlc3QSDAoEbmFtZRgBIAEoCRIUCgdwZXJjZW50GAIgASgFSACIAQESDQoFZm9yY2UYAyABKAgSDAoEdGFrZRgEIAEoCBISCgpyZXF1ZXN0X2lkGAUgASgJEg8KB2RyeV9ydW4YBiABKAgSGQoRc2tpcF93b3JrZXJfY2hlY2sYFCABKAgSDwoHcmVsZWFzZRgVIAMoCUIKCghfcGVyY2VudCJvChRQcm9tb3RlQnVpbGRSZXNwb25zZRIhCgVidWlsZBgBIAEoCzISLnBhd2wuYXBpLnYxLkJ1aWxkEhAKCHJlcGxhY2VkGAIgAygJEhAKCHdhcm5pbmdzGAMgAygJEhAKCHBvc2l0aW9uGAQgASgJIkkKEUxpc3RCdWlsZHNSZXF1ZXN0EhMKC2FwcGxpY2F0aW9uGAEgASgJEh8KBHJlYWQYAiABKAsyES5wYXdsLmFwaS52MS5SZWFkIpIBChJMaXN0QnVpbGRzUmVzcG9uc2USIgoGYnVpbGRzGAEgAygLMhIucGF3bC5hcGkudjEuQnVpbGQSEQoJdW5yZWFjaGVkGAIgAygJEhAKCHBvc2l0aW9uGAMgASgJEjMKDGFwcGxpY2F0aW9ucxgEIAMoCzIdLnBhd2wuYXBpLnYxLk5hbWVkQXBwbGljYXRpb24iQAoPR2V0QnVpbGRSZXF1ZXN0EgwKBG5hbWUYASABKAkSHwoEcmVhZBgCIAEoCzIRLnBhd2wuYXBpLnYxLlJlYWQiRwoQR2V0QnVpbGRSZXNwb25zZRIhCgVidWlsZBgBIAEoCzISLnBhd2wuYXBpLnYxLkJ1aWxkEhAKCHBvc2l0aW9uGAIgASgJIkcKEkRlbGV0ZUJ1aWxkUmVxdWVzdBIMCgRuYW1lGAEgASgJEhIKCnJlcXVlc3RfaWQYAiABKAkSDwoHZHJ5X3J1bhgDIAEoCCInChNEZWxldGVCdWlsZFJlc3BvbnNlEhAKCHBvc2l0aW9uGAEgASgJMpIGCgxCdWlsZFNlcnZpY2USVgoIUmVnaXN0ZXISIS5wYXdsLmFwaS52MS5SZWdpc3RlckJ1aWxkUmVxdWVzdBoiLnBhd2wuYXBpLnYxLlJlZ2lzdGVyQnVpbGRSZXNwb25zZSIDkAICEm0KE1JlZ2lzdGVyQXBwbGljYXRpb24SJy5wYXdsLmFwaS52MS5SZWdpc3RlckFwcGxpY2F0aW9uUmVxdWVzdBooLnBhd2wuYXBpLnYxLlJlZ2lzdGVyQXBwbGljYXRpb25SZXNwb25zZSIDkAICEk4KB1Byb21vdGUSIC5wYXdsLmFwaS52MS5Qcm9tb3RlQnVpbGRSZXF1ZXN0GiEucGF3bC5hcGkudjEuUHJvbW90ZUJ1aWxkUmVzcG9uc2USRwoIU2V0V2FrZXISHC5wYXdsLmFwaS52MS5TZXRXYWtlclJlcXVlc3QaHS5wYXdsLmFwaS52MS5TZXRXYWtlclJlc3BvbnNlEkwKBExpc3QSHi5wYXdsLmFwaS52MS5MaXN0QnVpbGRzUmVxdWVzdBofLnBhd2wuYXBpLnYxLkxpc3RCdWlsZHNSZXNwb25zZSIDkAIBEkcKA0dldBIcLnBhd2wuYXBpLnYxLkdldEJ1aWxkUmVxdWVzdBodLnBhd2wuYXBpLnYxLkdldEJ1aWxkUmVzcG9uc2UiA5ACARJoCg5MaXN0RXhlY3V0aW9ucxInLnBhd2wuYXBpLnYxLkxpc3RCdWlsZEV4ZWN1dGlvbnNSZXF1ZXN0GigucGF3bC5hcGkudjEuTGlzdEJ1aWxkRXhlY3V0aW9uc1Jlc3BvbnNlIgOQAgESVAoGUmVwbGF5EiEucGF3bC5hcGkudjEuUmVwbGF5T25CdWlsZFJlcXVlc3QaIi5wYXdsLmFwaS52MS5SZXBsYXlPbkJ1aWxkUmVzcG9uc2UiA5ACAhJLCgZEZWxldGUSHy5wYXdsLmFwaS52MS5EZWxldGVCdWlsZFJlcXVlc3QaIC5wYXdsLmFwaS52MS5EZWxldGVCdWlsZFJlc3BvbnNlQjRaMmdpdGh1Yi5jb20vcGF3bGhxL3Bhd2wvcHJvdG8vZ2VuL3Bhd2wvYXBpL3YxO2FwaXYxYgZwcm90bzM", [file_google_protobuf_timestamp, file_pawl_api_v1_common, file_pawl_api_v1_drain, file_pawl_api_v1_function, file_pawl_api_v1_waker]);
 
 /**
  * Build describes one build of an application.
@@ -378,6 +378,163 @@ export const RegisterBuildResponseSchema: GenMessage<RegisterBuildResponse> = /*
   messageDesc(file_pawl_api_v1_build, 3);
 
 /**
+ * @generated from message pawl.api.v1.RegisterApplicationRequest
+ */
+export type RegisterApplicationRequest = Message<"pawl.api.v1.RegisterApplicationRequest"> & {
+  /**
+   * The name of the application, without an id.
+   *
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * The functions that the worker serves, as for Register. Their triggers are read only with prune.
+   * A worker with a domain lists no functions and no steps.
+   *
+   * @generated from field: repeated pawl.api.v1.RegisterFunctionRequest functions = 2;
+   */
+  functions: RegisterFunctionRequest[];
+
+  /**
+   * The names of the steps and task types that the worker serves.
+   *
+   * @generated from field: repeated string steps = 3;
+   */
+  steps: string[];
+
+  /**
+   * Those of steps that have the option shared.
+   *
+   * @generated from field: repeated string shared_steps = 4;
+   */
+  sharedSteps: string[];
+
+  /**
+   * The request lists the whole application. It removes all other names and triggers of the application,
+   * and applies the listed triggers in the same change.
+   *
+   * @generated from field: bool prune = 5;
+   */
+  prune: boolean;
+};
+
+/**
+ * Describes the message pawl.api.v1.RegisterApplicationRequest.
+ * Use `create(RegisterApplicationRequestSchema)` to create a new message.
+ */
+export const RegisterApplicationRequestSchema: GenMessage<RegisterApplicationRequest> = /*@__PURE__*/
+  messageDesc(file_pawl_api_v1_build, 4);
+
+/**
+ * @generated from message pawl.api.v1.RegisterApplicationResponse
+ */
+export type RegisterApplicationResponse = Message<"pawl.api.v1.RegisterApplicationResponse"> & {
+  /**
+   * Messages for the worker's log, each with its remedy.
+   *
+   * @generated from field: repeated string warnings = 1;
+   */
+  warnings: string[];
+
+  /**
+   * What prune has removed, such as "trigger report.nightly" or "step charge".
+   *
+   * @generated from field: repeated string removed = 2;
+   */
+  removed: string[];
+
+  /**
+   * @generated from field: string position = 3;
+   */
+  position: string;
+};
+
+/**
+ * Describes the message pawl.api.v1.RegisterApplicationResponse.
+ * Use `create(RegisterApplicationResponseSchema)` to create a new message.
+ */
+export const RegisterApplicationResponseSchema: GenMessage<RegisterApplicationResponse> = /*@__PURE__*/
+  messageDesc(file_pawl_api_v1_build, 5);
+
+/**
+ * NamedApplication is a program that names its application, and is not pinned.
+ *
+ * @generated from message pawl.api.v1.NamedApplication
+ */
+export type NamedApplication = Message<"pawl.api.v1.NamedApplication"> & {
+  /**
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * The names of the connected workers.
+   *
+   * @generated from field: repeated string workers = 2;
+   */
+  workers: string[];
+
+  /**
+   * @generated from field: repeated pawl.api.v1.DeclaredName names = 3;
+   */
+  names: DeclaredName[];
+};
+
+/**
+ * Describes the message pawl.api.v1.NamedApplication.
+ * Use `create(NamedApplicationSchema)` to create a new message.
+ */
+export const NamedApplicationSchema: GenMessage<NamedApplication> = /*@__PURE__*/
+  messageDesc(file_pawl_api_v1_build, 6);
+
+/**
+ * DeclaredName is a function or a step that a named application declares.
+ *
+ * @generated from message pawl.api.v1.DeclaredName
+ */
+export type DeclaredName = Message<"pawl.api.v1.DeclaredName"> & {
+  /**
+   * "function" or "step".
+   *
+   * @generated from field: string kind = 1;
+   */
+  kind: string;
+
+  /**
+   * @generated from field: string name = 2;
+   */
+  name: string;
+
+  /**
+   * The application that receives the name's work from outside. It is empty for a shared step, and if the
+   * workers without a name receive that work.
+   *
+   * @generated from field: string owner = 3;
+   */
+  owner: string;
+
+  /**
+   * @generated from field: bool shared = 4;
+   */
+  shared: boolean;
+
+  /**
+   * A connected worker of the application serves the name.
+   *
+   * @generated from field: bool served = 5;
+   */
+  served: boolean;
+};
+
+/**
+ * Describes the message pawl.api.v1.DeclaredName.
+ * Use `create(DeclaredNameSchema)` to create a new message.
+ */
+export const DeclaredNameSchema: GenMessage<DeclaredName> = /*@__PURE__*/
+  messageDesc(file_pawl_api_v1_build, 7);
+
+/**
  * @generated from message pawl.api.v1.PromoteBuildRequest
  */
 export type PromoteBuildRequest = Message<"pawl.api.v1.PromoteBuildRequest"> & {
@@ -431,6 +588,7 @@ export type PromoteBuildRequest = Message<"pawl.api.v1.PromoteBuildRequest"> & {
   /**
    * Steps and functions to give back to the application from which they were taken, or else to the
    * workers without a build. The build may declare such a step, but not such a function.
+   * A named application no longer declares these steps, functions or entity types, and loses their triggers.
    *
    * @generated from field: repeated string release = 21;
    */
@@ -442,7 +600,7 @@ export type PromoteBuildRequest = Message<"pawl.api.v1.PromoteBuildRequest"> & {
  * Use `create(PromoteBuildRequestSchema)` to create a new message.
  */
 export const PromoteBuildRequestSchema: GenMessage<PromoteBuildRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_build, 4);
+  messageDesc(file_pawl_api_v1_build, 8);
 
 /**
  * @generated from message pawl.api.v1.PromoteBuildResponse
@@ -479,7 +637,7 @@ export type PromoteBuildResponse = Message<"pawl.api.v1.PromoteBuildResponse"> &
  * Use `create(PromoteBuildResponseSchema)` to create a new message.
  */
 export const PromoteBuildResponseSchema: GenMessage<PromoteBuildResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_build, 5);
+  messageDesc(file_pawl_api_v1_build, 9);
 
 /**
  * @generated from message pawl.api.v1.ListBuildsRequest
@@ -503,7 +661,7 @@ export type ListBuildsRequest = Message<"pawl.api.v1.ListBuildsRequest"> & {
  * Use `create(ListBuildsRequestSchema)` to create a new message.
  */
 export const ListBuildsRequestSchema: GenMessage<ListBuildsRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_build, 6);
+  messageDesc(file_pawl_api_v1_build, 10);
 
 /**
  * @generated from message pawl.api.v1.ListBuildsResponse
@@ -525,6 +683,13 @@ export type ListBuildsResponse = Message<"pawl.api.v1.ListBuildsResponse"> & {
    * @generated from field: string position = 3;
    */
   position: string;
+
+  /**
+   * Ordered by name.
+   *
+   * @generated from field: repeated pawl.api.v1.NamedApplication applications = 4;
+   */
+  applications: NamedApplication[];
 };
 
 /**
@@ -532,7 +697,7 @@ export type ListBuildsResponse = Message<"pawl.api.v1.ListBuildsResponse"> & {
  * Use `create(ListBuildsResponseSchema)` to create a new message.
  */
 export const ListBuildsResponseSchema: GenMessage<ListBuildsResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_build, 7);
+  messageDesc(file_pawl_api_v1_build, 11);
 
 /**
  * @generated from message pawl.api.v1.GetBuildRequest
@@ -554,7 +719,7 @@ export type GetBuildRequest = Message<"pawl.api.v1.GetBuildRequest"> & {
  * Use `create(GetBuildRequestSchema)` to create a new message.
  */
 export const GetBuildRequestSchema: GenMessage<GetBuildRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_build, 8);
+  messageDesc(file_pawl_api_v1_build, 12);
 
 /**
  * @generated from message pawl.api.v1.GetBuildResponse
@@ -576,7 +741,7 @@ export type GetBuildResponse = Message<"pawl.api.v1.GetBuildResponse"> & {
  * Use `create(GetBuildResponseSchema)` to create a new message.
  */
 export const GetBuildResponseSchema: GenMessage<GetBuildResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_build, 9);
+  messageDesc(file_pawl_api_v1_build, 13);
 
 /**
  * @generated from message pawl.api.v1.DeleteBuildRequest
@@ -605,7 +770,7 @@ export type DeleteBuildRequest = Message<"pawl.api.v1.DeleteBuildRequest"> & {
  * Use `create(DeleteBuildRequestSchema)` to create a new message.
  */
 export const DeleteBuildRequestSchema: GenMessage<DeleteBuildRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_build, 10);
+  messageDesc(file_pawl_api_v1_build, 14);
 
 /**
  * @generated from message pawl.api.v1.DeleteBuildResponse
@@ -622,7 +787,7 @@ export type DeleteBuildResponse = Message<"pawl.api.v1.DeleteBuildResponse"> & {
  * Use `create(DeleteBuildResponseSchema)` to create a new message.
  */
 export const DeleteBuildResponseSchema: GenMessage<DeleteBuildResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_build, 11);
+  messageDesc(file_pawl_api_v1_build, 15);
 
 /**
  * BuildService manages pinned builds. A build is one version of an application's code, and is named
@@ -645,10 +810,24 @@ export const BuildService: GenService<{
     output: typeof RegisterBuildResponseSchema;
   },
   /**
+   * RegisterApplication records the functions and steps of a named application, which is not pinned; see
+   * docs/internals/applications.md. It needs the feature "applications". The caller needs definition.write, or
+   * task.work for each queue. Pruning needs definition.write.
+   * Errors: conflict if an entity type belongs to another application or program.
+   *
+   * @generated from rpc pawl.api.v1.BuildService.RegisterApplication
+   */
+  registerApplication: {
+    methodKind: "unary";
+    input: typeof RegisterApplicationRequestSchema;
+    output: typeof RegisterApplicationResponseSchema;
+  },
+  /**
    * Promote sends all or a percentage of the application's new executions to a build. Errors:
    * not_found; conflict if a queue of the build has no worker, another program serves one of its
    * functions, or it removes a name that is in use. Unless force or skip_worker_check is set, Promote
    * also probes the endpoint of a serverless build, and fails if the probe fails.
+   * For a named application, Promote needs take or release, and only changes the owners of names.
    *
    * @generated from rpc pawl.api.v1.BuildService.Promote
    */
@@ -711,7 +890,7 @@ export const BuildService: GenService<{
     output: typeof ReplayOnBuildResponseSchema;
   },
   /**
-   * Delete deletes a build. Errors: not_found; conflict if the build is in use.
+   * Delete deletes a build or a named application. Errors: not_found; conflict if it is in use.
    *
    * @generated from rpc pawl.api.v1.BuildService.Delete
    */

@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file pawl/api/v1/worker.proto.
  */
 export const file_pawl_api_v1_worker: GenFile = /*@__PURE__*/
-  fileDesc("ChhwYXdsL2FwaS92MS93b3JrZXIucHJvdG8SC3Bhd2wuYXBpLnYxIiUKEkxpc3RXb3JrZXJzUmVxdWVzdBIPCgdjbGFzaGVzGDwgASgIIqUBChNMaXN0V29ya2Vyc1Jlc3BvbnNlEiQKB3dvcmtlcnMYASADKAsyEy5wYXdsLmFwaS52MS5Xb3JrZXISEQoJdW5yZWFjaGVkGAIgAygJEicKB2NsYXNoZXMYPCADKAsyFi5wYXdsLmFwaS52MS5TdGVwQ2xhc2gSLAoJY29uZmxpY3RzGD0gAygLMhkucGF3bC5hcGkudjEuTmFtZUNvbmZsaWN0IlcKDE5hbWVDb25mbGljdBIMCgRraW5kGAEgASgJEgwKBG5hbWUYAiABKAkSDQoFb3duZXIYAyABKAkSDQoFb3RoZXIYBCABKAkSDQoFYnVpbGQYBSABKAkiiwEKCVN0ZXBDbGFzaBINCgVxdWV1ZRgBIAEoCRIPCgd3b3JrZXJzGAIgAygJEhMKC3N0ZXBfd29ya2VyGAMgASgJEhoKEnVucmVzdHJpY3RlZF90YXNrcxgEIAEoCBITCgtpbl93b3JrZmxvdxgFIAEoCBIYChBkZWZhdWx0c19pbl9jb2RlGAYgASgIIowCCgZXb3JrZXISDAoEbmFtZRgBIAEoCRIMCgRub2RlGAIgASgJEg4KBnF1ZXVlcxgDIAMoCRINCgVwb2xscxgEIAEoCBIMCgRmcmVlGAUgASgFEg4KBmxlYXNlZBgGIAEoBRIMCgRyYXRlGAcgASgBEigKBHNlZW4YCCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhYKDmJsb2NrZWRfbWlsbGlzGAkgASgDEhYKDmJsb2NrZWRfcXVldWVzGAogAygJEg8KB292ZXJkdWUYCyABKAUSFAoMYnVzaWVzdF9zdGVwGAwgASgJEhoKEmJ1c2llc3Rfc3RlcF9zbG90cxgNIAEoBSKRAQoLV29ya1JlcXVlc3QSIQoFaGVsbG8YASABKAsyEi5wYXdsLmFwaS52MS5IZWxsbxIOCgZjcmVkaXQYAiABKAUSJAoHcmVwb3J0cxgDIAMoCzITLnBhd2wuYXBpLnYxLlJlcG9ydBIpCgloZWFydGJlYXQYBCABKAsyFi5wYXdsLmFwaS52MS5IZWFydGJlYXQiXQoJSGVhcnRiZWF0EhAKCHJlY2VpdmVkGAEgASgEEg4KBmxlYXNlcxgCIAMoBBIWCg5ibG9ja2VkX21pbGxpcxgDIAEoAxIWCg5ibG9ja2VkX3F1ZXVlcxgEIAMoCSKuAgoFSGVsbG8SDgoGd29ya2VyGAEgASgJEg4KBnF1ZXVlcxgCIAMoCRIkCgRoZWxkGAMgAygLMhYucGF3bC5hcGkudjEuSGVsZExlYXNlEhUKDXJldHVybl9vdGhlcnMYBCABKAgSDgoGc3RyZWFtGAUgASgEEhQKDGxlYXNlX21pbGxpcxgGIAEoAxIXCg9sZWFzZV9vdmVycmlkZXMYByABKAgSGQoRZnVuY3Rpb25fcHJvdG9jb2wYCCABKA0SGAoQaGVhcnRiZWF0X21pbGxpcxgJIAEoAxIlCgVsb2NhbBgKIAMoCzIWLnBhd2wuYXBpLnYxLkhlbGRMZWFzZRIUCgxzaGFyZWRfc3RlcHMYPCADKAkSFwoPb3RoZXJfZnVuY3Rpb25zGD0gAygJIlIKCUhlbGRMZWFzZRIMCgRjYWxsGAEgASgEEg8KB3Rhc2tfaWQYAiABKAkSDQoFbGVhc2UYAyABKAQSFwoPcmVzcG9uc2VfbWlsbGlzGAQgASgDIvsCCgZSZXBvcnQSDAoEY2FsbBgBIAEoBBIPCgd0YXNrX2lkGAIgASgJEg0KBWxlYXNlGAMgASgEEi8KCGNvbXBsZXRlGAQgASgLMhsucGF3bC5hcGkudjEuQ29tcGxldGVSZXBvcnRIABInCgRmYWlsGAUgASgLMhcucGF3bC5hcGkudjEuRmFpbFJlcG9ydEgAEi8KCHByb2dyZXNzGAYgASgLMhsucGF3bC5hcGkudjEuUHJvZ3Jlc3NSZXBvcnRIABIrCgZleHRlbmQYByABKAsyGS5wYXdsLmFwaS52MS5FeHRlbmRSZXBvcnRIABIrCgZyZXR1cm4YCCABKAsyGS5wYXdsLmFwaS52MS5SZXR1cm5SZXBvcnRIABItCgdhZHZhbmNlGAkgASgLMhoucGF3bC5hcGkudjEuQWR2YW5jZVJlcG9ydEgAEicKBHJlYWQYCiABKAsyFy5wYXdsLmFwaS52MS5SZWFkUmVwb3J0SABCBgoEd2hhdCIgCg5Db21wbGV0ZVJlcG9ydBIOCgZvdXRwdXQYASABKAkiqgEKCkZhaWxSZXBvcnQSDgoGcmVhc29uGAEgASgJEhAKCHRlcm1pbmFsGAIgASgIEg4KBm91dHB1dBgDIAEoCRIaChJyZXRyeV9hZnRlcl9taWxsaXMYBCABKAMSFQoNY29kZV9taXNtYXRjaBgFIAEoCBIXCg91bnVzYWJsZV9yZXN1bHQYBiABKAgSDAoEcGFyaxgHIAEoCBIQCghvdXRkYXRlZBgIIAEoCCI6Cg5Qcm9ncmVzc1JlcG9ydBIOCgZvdXRwdXQYASABKAkSGAoQY2FsbGJhY2tfc2Vjb25kcxgCIAEoBSIOCgxFeHRlbmRSZXBvcnQiDgoMUmV0dXJuUmVwb3J0IuwBCgxXb3JrUmVzcG9uc2USJgoFdGFza3MYASADKAsyFy5wYXdsLmFwaS52MS5MZWFzZWRUYXNrEioKB3Jlc3VsdHMYAiADKAsyGS5wYXdsLmFwaS52MS5SZXBvcnRSZXN1bHQSLgoMZ29fZWxzZXdoZXJlGAMgASgLMhgucGF3bC5hcGkudjEuR29FbHNld2hlcmUSJgoIam91cm5hbHMYBCADKAsyFC5wYXdsLmFwaS52MS5Kb3VybmFsEhgKEGpvdXJuYWxzX2Ryb3BwZWQYBSABKAgSFgoOc2tpcHBlZF9taWxsaXMYBiABKAMi1gEKDFJlcG9ydFJlc3VsdBIMCgRjYWxsGAEgASgEEhAKCHBvc2l0aW9uGAIgASgJEicKBWVycm9yGAMgASgLMhgucGF3bC5hcGkudjEuRXJyb3JEZXRhaWwSKwoHYWR2YW5jZRgEIAEoCzIaLnBhd2wuYXBpLnYxLkFkdmFuY2VSZXN1bHQSJQoHam91cm5hbBgFIAEoCzIULnBhd2wuYXBpLnYxLkpvdXJuYWwSGAoQY2FuY2VsX3JlcXVlc3RlZBgGIAEoCBIPCgdkcm9wcGVkGAcgASgIMqABCg1Xb3JrZXJTZXJ2aWNlEj8KBFdvcmsSGC5wYXdsLmFwaS52MS5Xb3JrUmVxdWVzdBoZLnBhd2wuYXBpLnYxLldvcmtSZXNwb25zZSgBMAESTgoETGlzdBIfLnBhd2wuYXBpLnYxLkxpc3RXb3JrZXJzUmVxdWVzdBogLnBhd2wuYXBpLnYxLkxpc3RXb3JrZXJzUmVzcG9uc2UiA5ACAUI0WjJnaXRodWIuY29tL3Bhd2xocS9wYXdsL3Byb3RvL2dlbi9wYXdsL2FwaS92MTthcGl2MWIGcHJvdG8z", [file_google_protobuf_timestamp, file_pawl_api_v1_common, file_pawl_api_v1_function, file_pawl_api_v1_task]);
+  fileDesc("ChhwYXdsL2FwaS92MS93b3JrZXIucHJvdG8SC3Bhd2wuYXBpLnYxIiUKEkxpc3RXb3JrZXJzUmVxdWVzdBIPCgdjbGFzaGVzGDwgASgIItEBChNMaXN0V29ya2Vyc1Jlc3BvbnNlEiQKB3dvcmtlcnMYASADKAsyEy5wYXdsLmFwaS52MS5Xb3JrZXISEQoJdW5yZWFjaGVkGAIgAygJEicKB2NsYXNoZXMYPCADKAsyFi5wYXdsLmFwaS52MS5TdGVwQ2xhc2gSLAoJY29uZmxpY3RzGD0gAygLMhkucGF3bC5hcGkudjEuTmFtZUNvbmZsaWN0EioKBmFkdmljZRg+IAMoCzIaLnBhd2wuYXBpLnYxLlNlcnZpY2VBZHZpY2UiMAoNU2VydmljZUFkdmljZRIPCgdwcm9ibGVtGAEgASgJEg4KBnJlbWVkeRgCIAEoCSJXCgxOYW1lQ29uZmxpY3QSDAoEa2luZBgBIAEoCRIMCgRuYW1lGAIgASgJEg0KBW93bmVyGAMgASgJEg0KBW90aGVyGAQgASgJEg0KBWJ1aWxkGAUgASgJIosBCglTdGVwQ2xhc2gSDQoFcXVldWUYASABKAkSDwoHd29ya2VycxgCIAMoCRITCgtzdGVwX3dvcmtlchgDIAEoCRIaChJ1bnJlc3RyaWN0ZWRfdGFza3MYBCABKAgSEwoLaW5fd29ya2Zsb3cYBSABKAgSGAoQZGVmYXVsdHNfaW5fY29kZRgGIAEoCCKhAgoGV29ya2VyEgwKBG5hbWUYASABKAkSDAoEbm9kZRgCIAEoCRIOCgZxdWV1ZXMYAyADKAkSDQoFcG9sbHMYBCABKAgSDAoEZnJlZRgFIAEoBRIOCgZsZWFzZWQYBiABKAUSDAoEcmF0ZRgHIAEoARIoCgRzZWVuGAggASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIWCg5ibG9ja2VkX21pbGxpcxgJIAEoAxIWCg5ibG9ja2VkX3F1ZXVlcxgKIAMoCRIPCgdvdmVyZHVlGAsgASgFEhQKDGJ1c2llc3Rfc3RlcBgMIAEoCRIaChJidXNpZXN0X3N0ZXBfc2xvdHMYDSABKAUSEwoLYXBwbGljYXRpb24YPiABKAkikQEKC1dvcmtSZXF1ZXN0EiEKBWhlbGxvGAEgASgLMhIucGF3bC5hcGkudjEuSGVsbG8SDgoGY3JlZGl0GAIgASgFEiQKB3JlcG9ydHMYAyADKAsyEy5wYXdsLmFwaS52MS5SZXBvcnQSKQoJaGVhcnRiZWF0GAQgASgLMhYucGF3bC5hcGkudjEuSGVhcnRiZWF0Il0KCUhlYXJ0YmVhdBIQCghyZWNlaXZlZBgBIAEoBBIOCgZsZWFzZXMYAiADKAQSFgoOYmxvY2tlZF9taWxsaXMYAyABKAMSFgoOYmxvY2tlZF9xdWV1ZXMYBCADKAkiwwIKBUhlbGxvEg4KBndvcmtlchgBIAEoCRIOCgZxdWV1ZXMYAiADKAkSJAoEaGVsZBgDIAMoCzIWLnBhd2wuYXBpLnYxLkhlbGRMZWFzZRIVCg1yZXR1cm5fb3RoZXJzGAQgASgIEg4KBnN0cmVhbRgFIAEoBBIUCgxsZWFzZV9taWxsaXMYBiABKAMSFwoPbGVhc2Vfb3ZlcnJpZGVzGAcgASgIEhkKEWZ1bmN0aW9uX3Byb3RvY29sGAggASgNEhgKEGhlYXJ0YmVhdF9taWxsaXMYCSABKAMSJQoFbG9jYWwYCiADKAsyFi5wYXdsLmFwaS52MS5IZWxkTGVhc2USFAoMc2hhcmVkX3N0ZXBzGDwgAygJEhcKD290aGVyX2Z1bmN0aW9ucxg9IAMoCRITCgthcHBsaWNhdGlvbhg+IAEoCSJSCglIZWxkTGVhc2USDAoEY2FsbBgBIAEoBBIPCgd0YXNrX2lkGAIgASgJEg0KBWxlYXNlGAMgASgEEhcKD3Jlc3BvbnNlX21pbGxpcxgEIAEoAyL7AgoGUmVwb3J0EgwKBGNhbGwYASABKAQSDwoHdGFza19pZBgCIAEoCRINCgVsZWFzZRgDIAEoBBIvCghjb21wbGV0ZRgEIAEoCzIbLnBhd2wuYXBpLnYxLkNvbXBsZXRlUmVwb3J0SAASJwoEZmFpbBgFIAEoCzIXLnBhd2wuYXBpLnYxLkZhaWxSZXBvcnRIABIvCghwcm9ncmVzcxgGIAEoCzIbLnBhd2wuYXBpLnYxLlByb2dyZXNzUmVwb3J0SAASKwoGZXh0ZW5kGAcgASgLMhkucGF3bC5hcGkudjEuRXh0ZW5kUmVwb3J0SAASKwoGcmV0dXJuGAggASgLMhkucGF3bC5hcGkudjEuUmV0dXJuUmVwb3J0SAASLQoHYWR2YW5jZRgJIAEoCzIaLnBhd2wuYXBpLnYxLkFkdmFuY2VSZXBvcnRIABInCgRyZWFkGAogASgLMhcucGF3bC5hcGkudjEuUmVhZFJlcG9ydEgAQgYKBHdoYXQiIAoOQ29tcGxldGVSZXBvcnQSDgoGb3V0cHV0GAEgASgJIqoBCgpGYWlsUmVwb3J0Eg4KBnJlYXNvbhgBIAEoCRIQCgh0ZXJtaW5hbBgCIAEoCBIOCgZvdXRwdXQYAyABKAkSGgoScmV0cnlfYWZ0ZXJfbWlsbGlzGAQgASgDEhUKDWNvZGVfbWlzbWF0Y2gYBSABKAgSFwoPdW51c2FibGVfcmVzdWx0GAYgASgIEgwKBHBhcmsYByABKAgSEAoIb3V0ZGF0ZWQYCCABKAgiOgoOUHJvZ3Jlc3NSZXBvcnQSDgoGb3V0cHV0GAEgASgJEhgKEGNhbGxiYWNrX3NlY29uZHMYAiABKAUiDgoMRXh0ZW5kUmVwb3J0Ig4KDFJldHVyblJlcG9ydCLsAQoMV29ya1Jlc3BvbnNlEiYKBXRhc2tzGAEgAygLMhcucGF3bC5hcGkudjEuTGVhc2VkVGFzaxIqCgdyZXN1bHRzGAIgAygLMhkucGF3bC5hcGkudjEuUmVwb3J0UmVzdWx0Ei4KDGdvX2Vsc2V3aGVyZRgDIAEoCzIYLnBhd2wuYXBpLnYxLkdvRWxzZXdoZXJlEiYKCGpvdXJuYWxzGAQgAygLMhQucGF3bC5hcGkudjEuSm91cm5hbBIYChBqb3VybmFsc19kcm9wcGVkGAUgASgIEhYKDnNraXBwZWRfbWlsbGlzGAYgASgDItYBCgxSZXBvcnRSZXN1bHQSDAoEY2FsbBgBIAEoBBIQCghwb3NpdGlvbhgCIAEoCRInCgVlcnJvchgDIAEoCzIYLnBhd2wuYXBpLnYxLkVycm9yRGV0YWlsEisKB2FkdmFuY2UYBCABKAsyGi5wYXdsLmFwaS52MS5BZHZhbmNlUmVzdWx0EiUKB2pvdXJuYWwYBSABKAsyFC5wYXdsLmFwaS52MS5Kb3VybmFsEhgKEGNhbmNlbF9yZXF1ZXN0ZWQYBiABKAgSDwoHZHJvcHBlZBgHIAEoCDKgAQoNV29ya2VyU2VydmljZRI/CgRXb3JrEhgucGF3bC5hcGkudjEuV29ya1JlcXVlc3QaGS5wYXdsLmFwaS52MS5Xb3JrUmVzcG9uc2UoATABEk4KBExpc3QSHy5wYXdsLmFwaS52MS5MaXN0V29ya2Vyc1JlcXVlc3QaIC5wYXdsLmFwaS52MS5MaXN0V29ya2Vyc1Jlc3BvbnNlIgOQAgFCNFoyZ2l0aHViLmNvbS9wYXdsaHEvcGF3bC9wcm90by9nZW4vcGF3bC9hcGkvdjE7YXBpdjFiBnByb3RvMw", [file_google_protobuf_timestamp, file_pawl_api_v1_common, file_pawl_api_v1_function, file_pawl_api_v1_task]);
 
 /**
  * @generated from message pawl.api.v1.ListWorkersRequest
@@ -68,6 +68,13 @@ export type ListWorkersResponse = Message<"pawl.api.v1.ListWorkersResponse"> & {
    * @generated from field: repeated pawl.api.v1.NameConflict conflicts = 61;
    */
   conflicts: NameConflict[];
+
+  /**
+   * At most 256. It is returned with the clashes.
+   *
+   * @generated from field: repeated pawl.api.v1.ServiceAdvice advice = 62;
+   */
+  advice: ServiceAdvice[];
 };
 
 /**
@@ -76,6 +83,30 @@ export type ListWorkersResponse = Message<"pawl.api.v1.ListWorkersResponse"> & {
  */
 export const ListWorkersResponseSchema: GenMessage<ListWorkersResponse> = /*@__PURE__*/
   messageDesc(file_pawl_api_v1_worker, 1);
+
+/**
+ * ServiceAdvice describes a risk in how programs declare their names, triggers or remote calls.
+ *
+ * @generated from message pawl.api.v1.ServiceAdvice
+ */
+export type ServiceAdvice = Message<"pawl.api.v1.ServiceAdvice"> & {
+  /**
+   * @generated from field: string problem = 1;
+   */
+  problem: string;
+
+  /**
+   * @generated from field: string remedy = 2;
+   */
+  remedy: string;
+};
+
+/**
+ * Describes the message pawl.api.v1.ServiceAdvice.
+ * Use `create(ServiceAdviceSchema)` to create a new message.
+ */
+export const ServiceAdviceSchema: GenMessage<ServiceAdvice> = /*@__PURE__*/
+  messageDesc(file_pawl_api_v1_worker, 2);
 
 /**
  * NameConflict is a name that a promoted build declares, and another application or a program without a build too.
@@ -122,7 +153,7 @@ export type NameConflict = Message<"pawl.api.v1.NameConflict"> & {
  * Use `create(NameConflictSchema)` to create a new message.
  */
 export const NameConflictSchema: GenMessage<NameConflict> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 2);
+  messageDesc(file_pawl_api_v1_worker, 3);
 
 /**
  * StepClash is a step that several programs serve, and that at least one does not declare as shared.
@@ -176,7 +207,7 @@ export type StepClash = Message<"pawl.api.v1.StepClash"> & {
  * Use `create(StepClashSchema)` to create a new message.
  */
 export const StepClashSchema: GenMessage<StepClash> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 3);
+  messageDesc(file_pawl_api_v1_worker, 4);
 
 /**
  * Worker combines all streams and polls with the same worker name.
@@ -270,6 +301,13 @@ export type Worker = Message<"pawl.api.v1.Worker"> & {
    * @generated from field: int32 busiest_step_slots = 13;
    */
   busiestStepSlots: number;
+
+  /**
+   * As in Hello.
+   *
+   * @generated from field: string application = 62;
+   */
+  application: string;
 };
 
 /**
@@ -277,7 +315,7 @@ export type Worker = Message<"pawl.api.v1.Worker"> & {
  * Use `create(WorkerSchema)` to create a new message.
  */
 export const WorkerSchema: GenMessage<Worker> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 4);
+  messageDesc(file_pawl_api_v1_worker, 5);
 
 /**
  * @generated from message pawl.api.v1.WorkRequest
@@ -318,7 +356,7 @@ export type WorkRequest = Message<"pawl.api.v1.WorkRequest"> & {
  * Use `create(WorkRequestSchema)` to create a new message.
  */
 export const WorkRequestSchema: GenMessage<WorkRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 5);
+  messageDesc(file_pawl_api_v1_worker, 6);
 
 /**
  * Heartbeat states which leases a worker holds. It causes no log entry.
@@ -362,7 +400,7 @@ export type Heartbeat = Message<"pawl.api.v1.Heartbeat"> & {
  * Use `create(HeartbeatSchema)` to create a new message.
  */
 export const HeartbeatSchema: GenMessage<Heartbeat> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 6);
+  messageDesc(file_pawl_api_v1_worker, 7);
 
 /**
  * Hello identifies a worker.
@@ -464,6 +502,13 @@ export type Hello = Message<"pawl.api.v1.Hello"> & {
    * @generated from field: repeated string other_functions = 61;
    */
   otherFunctions: string[];
+
+  /**
+   * The name of the worker's application, if it is not pinned; see BuildService.RegisterApplication.
+   *
+   * @generated from field: string application = 62;
+   */
+  application: string;
 };
 
 /**
@@ -471,7 +516,7 @@ export type Hello = Message<"pawl.api.v1.Hello"> & {
  * Use `create(HelloSchema)` to create a new message.
  */
 export const HelloSchema: GenMessage<Hello> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 7);
+  messageDesc(file_pawl_api_v1_worker, 8);
 
 /**
  * @generated from message pawl.api.v1.HeldLease
@@ -505,7 +550,7 @@ export type HeldLease = Message<"pawl.api.v1.HeldLease"> & {
  * Use `create(HeldLeaseSchema)` to create a new message.
  */
 export const HeldLeaseSchema: GenMessage<HeldLease> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 8);
+  messageDesc(file_pawl_api_v1_worker, 9);
 
 /**
  * Report is a worker's update for one leased task.
@@ -585,7 +630,7 @@ export type Report = Message<"pawl.api.v1.Report"> & {
  * Use `create(ReportSchema)` to create a new message.
  */
 export const ReportSchema: GenMessage<Report> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 9);
+  messageDesc(file_pawl_api_v1_worker, 10);
 
 /**
  * CompleteReport completes the task.
@@ -606,7 +651,7 @@ export type CompleteReport = Message<"pawl.api.v1.CompleteReport"> & {
  * Use `create(CompleteReportSchema)` to create a new message.
  */
 export const CompleteReportSchema: GenMessage<CompleteReport> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 10);
+  messageDesc(file_pawl_api_v1_worker, 11);
 
 /**
  * FailReport fails the task. The task is retried if its task type allows that and terminal is not
@@ -675,7 +720,7 @@ export type FailReport = Message<"pawl.api.v1.FailReport"> & {
  * Use `create(FailReportSchema)` to create a new message.
  */
 export const FailReportSchema: GenMessage<FailReport> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 11);
+  messageDesc(file_pawl_api_v1_worker, 12);
 
 /**
  * ProgressReport releases the lease and stores partial output. The same attempt becomes ready
@@ -700,7 +745,7 @@ export type ProgressReport = Message<"pawl.api.v1.ProgressReport"> & {
  * Use `create(ProgressReportSchema)` to create a new message.
  */
 export const ProgressReportSchema: GenMessage<ProgressReport> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 12);
+  messageDesc(file_pawl_api_v1_worker, 13);
 
 /**
  * ExtendReport renews the lease, which restarts the response timeout.
@@ -715,7 +760,7 @@ export type ExtendReport = Message<"pawl.api.v1.ExtendReport"> & {
  * Use `create(ExtendReportSchema)` to create a new message.
  */
 export const ExtendReportSchema: GenMessage<ExtendReport> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 13);
+  messageDesc(file_pawl_api_v1_worker, 14);
 
 /**
  * ReturnReport returns a task that the worker has not started, and will never start under this
@@ -731,7 +776,7 @@ export type ReturnReport = Message<"pawl.api.v1.ReturnReport"> & {
  * Use `create(ReturnReportSchema)` to create a new message.
  */
 export const ReturnReportSchema: GenMessage<ReturnReport> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 14);
+  messageDesc(file_pawl_api_v1_worker, 15);
 
 /**
  * @generated from message pawl.api.v1.WorkResponse
@@ -783,7 +828,7 @@ export type WorkResponse = Message<"pawl.api.v1.WorkResponse"> & {
  * Use `create(WorkResponseSchema)` to create a new message.
  */
 export const WorkResponseSchema: GenMessage<WorkResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 15);
+  messageDesc(file_pawl_api_v1_worker, 16);
 
 /**
  * ReportResult is the response to a report or a held lease.
@@ -844,7 +889,7 @@ export type ReportResult = Message<"pawl.api.v1.ReportResult"> & {
  * Use `create(ReportResultSchema)` to create a new message.
  */
 export const ReportResultSchema: GenMessage<ReportResult> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_worker, 16);
+  messageDesc(file_pawl_api_v1_worker, 17);
 
 /**
  * WorkerService dispatches tasks to workers.

@@ -569,6 +569,294 @@ func (x *RegisterBuildResponse) GetPosition() string {
 	return ""
 }
 
+type RegisterApplicationRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the application, without an id.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The functions that the worker serves, as for Register. Their triggers are read only with prune.
+	// A worker with a domain lists no functions and no steps.
+	Functions []*RegisterFunctionRequest `protobuf:"bytes,2,rep,name=functions,proto3" json:"functions,omitempty"`
+	// The names of the steps and task types that the worker serves.
+	Steps []string `protobuf:"bytes,3,rep,name=steps,proto3" json:"steps,omitempty"`
+	// Those of steps that have the option shared.
+	SharedSteps []string `protobuf:"bytes,4,rep,name=shared_steps,json=sharedSteps,proto3" json:"shared_steps,omitempty"`
+	// The request lists the whole application. It removes all other names and triggers of the application,
+	// and applies the listed triggers in the same change.
+	Prune         bool `protobuf:"varint,5,opt,name=prune,proto3" json:"prune,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RegisterApplicationRequest) Reset() {
+	*x = RegisterApplicationRequest{}
+	mi := &file_pawl_api_v1_build_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RegisterApplicationRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RegisterApplicationRequest) ProtoMessage() {}
+
+func (x *RegisterApplicationRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_build_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RegisterApplicationRequest.ProtoReflect.Descriptor instead.
+func (*RegisterApplicationRequest) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_build_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *RegisterApplicationRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *RegisterApplicationRequest) GetFunctions() []*RegisterFunctionRequest {
+	if x != nil {
+		return x.Functions
+	}
+	return nil
+}
+
+func (x *RegisterApplicationRequest) GetSteps() []string {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
+}
+
+func (x *RegisterApplicationRequest) GetSharedSteps() []string {
+	if x != nil {
+		return x.SharedSteps
+	}
+	return nil
+}
+
+func (x *RegisterApplicationRequest) GetPrune() bool {
+	if x != nil {
+		return x.Prune
+	}
+	return false
+}
+
+type RegisterApplicationResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Messages for the worker's log, each with its remedy.
+	Warnings []string `protobuf:"bytes,1,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// What prune has removed, such as "trigger report.nightly" or "step charge".
+	Removed       []string `protobuf:"bytes,2,rep,name=removed,proto3" json:"removed,omitempty"`
+	Position      string   `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RegisterApplicationResponse) Reset() {
+	*x = RegisterApplicationResponse{}
+	mi := &file_pawl_api_v1_build_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RegisterApplicationResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RegisterApplicationResponse) ProtoMessage() {}
+
+func (x *RegisterApplicationResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_build_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RegisterApplicationResponse.ProtoReflect.Descriptor instead.
+func (*RegisterApplicationResponse) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_build_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *RegisterApplicationResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+func (x *RegisterApplicationResponse) GetRemoved() []string {
+	if x != nil {
+		return x.Removed
+	}
+	return nil
+}
+
+func (x *RegisterApplicationResponse) GetPosition() string {
+	if x != nil {
+		return x.Position
+	}
+	return ""
+}
+
+// NamedApplication is a program that names its application, and is not pinned.
+type NamedApplication struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The names of the connected workers.
+	Workers       []string        `protobuf:"bytes,2,rep,name=workers,proto3" json:"workers,omitempty"`
+	Names         []*DeclaredName `protobuf:"bytes,3,rep,name=names,proto3" json:"names,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NamedApplication) Reset() {
+	*x = NamedApplication{}
+	mi := &file_pawl_api_v1_build_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NamedApplication) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NamedApplication) ProtoMessage() {}
+
+func (x *NamedApplication) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_build_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NamedApplication.ProtoReflect.Descriptor instead.
+func (*NamedApplication) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_build_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *NamedApplication) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *NamedApplication) GetWorkers() []string {
+	if x != nil {
+		return x.Workers
+	}
+	return nil
+}
+
+func (x *NamedApplication) GetNames() []*DeclaredName {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+// DeclaredName is a function or a step that a named application declares.
+type DeclaredName struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "function" or "step".
+	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// The application that receives the name's work from outside. It is empty for a shared step, and if the
+	// workers without a name receive that work.
+	Owner  string `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"`
+	Shared bool   `protobuf:"varint,4,opt,name=shared,proto3" json:"shared,omitempty"`
+	// A connected worker of the application serves the name.
+	Served        bool `protobuf:"varint,5,opt,name=served,proto3" json:"served,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeclaredName) Reset() {
+	*x = DeclaredName{}
+	mi := &file_pawl_api_v1_build_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeclaredName) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeclaredName) ProtoMessage() {}
+
+func (x *DeclaredName) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_build_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeclaredName.ProtoReflect.Descriptor instead.
+func (*DeclaredName) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_build_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *DeclaredName) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *DeclaredName) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *DeclaredName) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *DeclaredName) GetShared() bool {
+	if x != nil {
+		return x.Shared
+	}
+	return false
+}
+
+func (x *DeclaredName) GetServed() bool {
+	if x != nil {
+		return x.Served
+	}
+	return false
+}
+
 type PromoteBuildRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -587,6 +875,7 @@ type PromoteBuildRequest struct {
 	SkipWorkerCheck bool `protobuf:"varint,20,opt,name=skip_worker_check,json=skipWorkerCheck,proto3" json:"skip_worker_check,omitempty"`
 	// Steps and functions to give back to the application from which they were taken, or else to the
 	// workers without a build. The build may declare such a step, but not such a function.
+	// A named application no longer declares these steps, functions or entity types, and loses their triggers.
 	Release       []string `protobuf:"bytes,21,rep,name=release,proto3" json:"release,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -594,7 +883,7 @@ type PromoteBuildRequest struct {
 
 func (x *PromoteBuildRequest) Reset() {
 	*x = PromoteBuildRequest{}
-	mi := &file_pawl_api_v1_build_proto_msgTypes[4]
+	mi := &file_pawl_api_v1_build_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -606,7 +895,7 @@ func (x *PromoteBuildRequest) String() string {
 func (*PromoteBuildRequest) ProtoMessage() {}
 
 func (x *PromoteBuildRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_build_proto_msgTypes[4]
+	mi := &file_pawl_api_v1_build_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -619,7 +908,7 @@ func (x *PromoteBuildRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteBuildRequest.ProtoReflect.Descriptor instead.
 func (*PromoteBuildRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_build_proto_rawDescGZIP(), []int{4}
+	return file_pawl_api_v1_build_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PromoteBuildRequest) GetName() string {
@@ -693,7 +982,7 @@ type PromoteBuildResponse struct {
 
 func (x *PromoteBuildResponse) Reset() {
 	*x = PromoteBuildResponse{}
-	mi := &file_pawl_api_v1_build_proto_msgTypes[5]
+	mi := &file_pawl_api_v1_build_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -705,7 +994,7 @@ func (x *PromoteBuildResponse) String() string {
 func (*PromoteBuildResponse) ProtoMessage() {}
 
 func (x *PromoteBuildResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_build_proto_msgTypes[5]
+	mi := &file_pawl_api_v1_build_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -718,7 +1007,7 @@ func (x *PromoteBuildResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteBuildResponse.ProtoReflect.Descriptor instead.
 func (*PromoteBuildResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_build_proto_rawDescGZIP(), []int{5}
+	return file_pawl_api_v1_build_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PromoteBuildResponse) GetBuild() *Build {
@@ -760,7 +1049,7 @@ type ListBuildsRequest struct {
 
 func (x *ListBuildsRequest) Reset() {
 	*x = ListBuildsRequest{}
-	mi := &file_pawl_api_v1_build_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_build_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -772,7 +1061,7 @@ func (x *ListBuildsRequest) String() string {
 func (*ListBuildsRequest) ProtoMessage() {}
 
 func (x *ListBuildsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_build_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_build_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -785,7 +1074,7 @@ func (x *ListBuildsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBuildsRequest.ProtoReflect.Descriptor instead.
 func (*ListBuildsRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_build_proto_rawDescGZIP(), []int{6}
+	return file_pawl_api_v1_build_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ListBuildsRequest) GetApplication() string {
@@ -806,15 +1095,17 @@ type ListBuildsResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Builds []*Build               `protobuf:"bytes,1,rep,name=builds,proto3" json:"builds,omitempty"`
 	// The names of the nodes that did not report their workers.
-	Unreached     []string `protobuf:"bytes,2,rep,name=unreached,proto3" json:"unreached,omitempty"`
-	Position      string   `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
+	Unreached []string `protobuf:"bytes,2,rep,name=unreached,proto3" json:"unreached,omitempty"`
+	Position  string   `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
+	// Ordered by name.
+	Applications  []*NamedApplication `protobuf:"bytes,4,rep,name=applications,proto3" json:"applications,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListBuildsResponse) Reset() {
 	*x = ListBuildsResponse{}
-	mi := &file_pawl_api_v1_build_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_build_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -826,7 +1117,7 @@ func (x *ListBuildsResponse) String() string {
 func (*ListBuildsResponse) ProtoMessage() {}
 
 func (x *ListBuildsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_build_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_build_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -839,7 +1130,7 @@ func (x *ListBuildsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBuildsResponse.ProtoReflect.Descriptor instead.
 func (*ListBuildsResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_build_proto_rawDescGZIP(), []int{7}
+	return file_pawl_api_v1_build_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ListBuildsResponse) GetBuilds() []*Build {
@@ -863,6 +1154,13 @@ func (x *ListBuildsResponse) GetPosition() string {
 	return ""
 }
 
+func (x *ListBuildsResponse) GetApplications() []*NamedApplication {
+	if x != nil {
+		return x.Applications
+	}
+	return nil
+}
+
 type GetBuildRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -873,7 +1171,7 @@ type GetBuildRequest struct {
 
 func (x *GetBuildRequest) Reset() {
 	*x = GetBuildRequest{}
-	mi := &file_pawl_api_v1_build_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_build_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -885,7 +1183,7 @@ func (x *GetBuildRequest) String() string {
 func (*GetBuildRequest) ProtoMessage() {}
 
 func (x *GetBuildRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_build_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_build_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -898,7 +1196,7 @@ func (x *GetBuildRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBuildRequest.ProtoReflect.Descriptor instead.
 func (*GetBuildRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_build_proto_rawDescGZIP(), []int{8}
+	return file_pawl_api_v1_build_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *GetBuildRequest) GetName() string {
@@ -925,7 +1223,7 @@ type GetBuildResponse struct {
 
 func (x *GetBuildResponse) Reset() {
 	*x = GetBuildResponse{}
-	mi := &file_pawl_api_v1_build_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_build_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -937,7 +1235,7 @@ func (x *GetBuildResponse) String() string {
 func (*GetBuildResponse) ProtoMessage() {}
 
 func (x *GetBuildResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_build_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_build_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -950,7 +1248,7 @@ func (x *GetBuildResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBuildResponse.ProtoReflect.Descriptor instead.
 func (*GetBuildResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_build_proto_rawDescGZIP(), []int{9}
+	return file_pawl_api_v1_build_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *GetBuildResponse) GetBuild() *Build {
@@ -979,7 +1277,7 @@ type DeleteBuildRequest struct {
 
 func (x *DeleteBuildRequest) Reset() {
 	*x = DeleteBuildRequest{}
-	mi := &file_pawl_api_v1_build_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_build_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -991,7 +1289,7 @@ func (x *DeleteBuildRequest) String() string {
 func (*DeleteBuildRequest) ProtoMessage() {}
 
 func (x *DeleteBuildRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_build_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_build_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1004,7 +1302,7 @@ func (x *DeleteBuildRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBuildRequest.ProtoReflect.Descriptor instead.
 func (*DeleteBuildRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_build_proto_rawDescGZIP(), []int{10}
+	return file_pawl_api_v1_build_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *DeleteBuildRequest) GetName() string {
@@ -1037,7 +1335,7 @@ type DeleteBuildResponse struct {
 
 func (x *DeleteBuildResponse) Reset() {
 	*x = DeleteBuildResponse{}
-	mi := &file_pawl_api_v1_build_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_build_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1049,7 +1347,7 @@ func (x *DeleteBuildResponse) String() string {
 func (*DeleteBuildResponse) ProtoMessage() {}
 
 func (x *DeleteBuildResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_build_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_build_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1062,7 +1360,7 @@ func (x *DeleteBuildResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBuildResponse.ProtoReflect.Descriptor instead.
 func (*DeleteBuildResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_build_proto_rawDescGZIP(), []int{11}
+	return file_pawl_api_v1_build_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DeleteBuildResponse) GetPosition() string {
@@ -1133,7 +1431,27 @@ const file_pawl_api_v1_build_proto_rawDesc = "" +
 	"\x15RegisterBuildResponse\x121\n" +
 	"\x06status\x18\x01 \x01(\x0e2\x19.pawl.api.v1.Build.StatusR\x06status\x12\x1a\n" +
 	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12\x1a\n" +
-	"\bposition\x18\x03 \x01(\tR\bposition\"\xfc\x01\n" +
+	"\bposition\x18\x03 \x01(\tR\bposition\"\xc3\x01\n" +
+	"\x1aRegisterApplicationRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12B\n" +
+	"\tfunctions\x18\x02 \x03(\v2$.pawl.api.v1.RegisterFunctionRequestR\tfunctions\x12\x14\n" +
+	"\x05steps\x18\x03 \x03(\tR\x05steps\x12!\n" +
+	"\fshared_steps\x18\x04 \x03(\tR\vsharedSteps\x12\x14\n" +
+	"\x05prune\x18\x05 \x01(\bR\x05prune\"o\n" +
+	"\x1bRegisterApplicationResponse\x12\x1a\n" +
+	"\bwarnings\x18\x01 \x03(\tR\bwarnings\x12\x18\n" +
+	"\aremoved\x18\x02 \x03(\tR\aremoved\x12\x1a\n" +
+	"\bposition\x18\x03 \x01(\tR\bposition\"q\n" +
+	"\x10NamedApplication\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aworkers\x18\x02 \x03(\tR\aworkers\x12/\n" +
+	"\x05names\x18\x03 \x03(\v2\x19.pawl.api.v1.DeclaredNameR\x05names\"|\n" +
+	"\fDeclaredName\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
+	"\x05owner\x18\x03 \x01(\tR\x05owner\x12\x16\n" +
+	"\x06shared\x18\x04 \x01(\bR\x06shared\x12\x16\n" +
+	"\x06served\x18\x05 \x01(\bR\x06served\"\xfc\x01\n" +
 	"\x13PromoteBuildRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
 	"\apercent\x18\x02 \x01(\x05H\x00R\apercent\x88\x01\x01\x12\x14\n" +
@@ -1153,11 +1471,12 @@ const file_pawl_api_v1_build_proto_rawDesc = "" +
 	"\bposition\x18\x04 \x01(\tR\bposition\"\\\n" +
 	"\x11ListBuildsRequest\x12 \n" +
 	"\vapplication\x18\x01 \x01(\tR\vapplication\x12%\n" +
-	"\x04read\x18\x02 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"z\n" +
+	"\x04read\x18\x02 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"\xbd\x01\n" +
 	"\x12ListBuildsResponse\x12*\n" +
 	"\x06builds\x18\x01 \x03(\v2\x12.pawl.api.v1.BuildR\x06builds\x12\x1c\n" +
 	"\tunreached\x18\x02 \x03(\tR\tunreached\x12\x1a\n" +
-	"\bposition\x18\x03 \x01(\tR\bposition\"L\n" +
+	"\bposition\x18\x03 \x01(\tR\bposition\x12A\n" +
+	"\fapplications\x18\x04 \x03(\v2\x1d.pawl.api.v1.NamedApplicationR\fapplications\"L\n" +
 	"\x0fGetBuildRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12%\n" +
 	"\x04read\x18\x02 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"X\n" +
@@ -1170,9 +1489,10 @@ const file_pawl_api_v1_build_proto_rawDesc = "" +
 	"request_id\x18\x02 \x01(\tR\trequestId\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"1\n" +
 	"\x13DeleteBuildResponse\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\tR\bposition2\xa3\x05\n" +
+	"\bposition\x18\x01 \x01(\tR\bposition2\x92\x06\n" +
 	"\fBuildService\x12V\n" +
-	"\bRegister\x12!.pawl.api.v1.RegisterBuildRequest\x1a\".pawl.api.v1.RegisterBuildResponse\"\x03\x90\x02\x02\x12N\n" +
+	"\bRegister\x12!.pawl.api.v1.RegisterBuildRequest\x1a\".pawl.api.v1.RegisterBuildResponse\"\x03\x90\x02\x02\x12m\n" +
+	"\x13RegisterApplication\x12'.pawl.api.v1.RegisterApplicationRequest\x1a(.pawl.api.v1.RegisterApplicationResponse\"\x03\x90\x02\x02\x12N\n" +
 	"\aPromote\x12 .pawl.api.v1.PromoteBuildRequest\x1a!.pawl.api.v1.PromoteBuildResponse\x12G\n" +
 	"\bSetWaker\x12\x1c.pawl.api.v1.SetWakerRequest\x1a\x1d.pawl.api.v1.SetWakerResponse\x12L\n" +
 	"\x04List\x12\x1e.pawl.api.v1.ListBuildsRequest\x1a\x1f.pawl.api.v1.ListBuildsResponse\"\x03\x90\x02\x01\x12G\n" +
@@ -1194,70 +1514,79 @@ func file_pawl_api_v1_build_proto_rawDescGZIP() []byte {
 }
 
 var file_pawl_api_v1_build_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pawl_api_v1_build_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_pawl_api_v1_build_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_pawl_api_v1_build_proto_goTypes = []any{
 	(Build_Status)(0),                   // 0: pawl.api.v1.Build.Status
 	(*Build)(nil),                       // 1: pawl.api.v1.Build
 	(*BuildOutcomes)(nil),               // 2: pawl.api.v1.BuildOutcomes
 	(*RegisterBuildRequest)(nil),        // 3: pawl.api.v1.RegisterBuildRequest
 	(*RegisterBuildResponse)(nil),       // 4: pawl.api.v1.RegisterBuildResponse
-	(*PromoteBuildRequest)(nil),         // 5: pawl.api.v1.PromoteBuildRequest
-	(*PromoteBuildResponse)(nil),        // 6: pawl.api.v1.PromoteBuildResponse
-	(*ListBuildsRequest)(nil),           // 7: pawl.api.v1.ListBuildsRequest
-	(*ListBuildsResponse)(nil),          // 8: pawl.api.v1.ListBuildsResponse
-	(*GetBuildRequest)(nil),             // 9: pawl.api.v1.GetBuildRequest
-	(*GetBuildResponse)(nil),            // 10: pawl.api.v1.GetBuildResponse
-	(*DeleteBuildRequest)(nil),          // 11: pawl.api.v1.DeleteBuildRequest
-	(*DeleteBuildResponse)(nil),         // 12: pawl.api.v1.DeleteBuildResponse
-	(*timestamppb.Timestamp)(nil),       // 13: google.protobuf.Timestamp
-	(*Waker)(nil),                       // 14: pawl.api.v1.Waker
-	(*RegisterFunctionRequest)(nil),     // 15: pawl.api.v1.RegisterFunctionRequest
-	(*StepDefaults)(nil),                // 16: pawl.api.v1.StepDefaults
-	(*Read)(nil),                        // 17: pawl.api.v1.Read
-	(*SetWakerRequest)(nil),             // 18: pawl.api.v1.SetWakerRequest
-	(*ListBuildExecutionsRequest)(nil),  // 19: pawl.api.v1.ListBuildExecutionsRequest
-	(*ReplayOnBuildRequest)(nil),        // 20: pawl.api.v1.ReplayOnBuildRequest
-	(*SetWakerResponse)(nil),            // 21: pawl.api.v1.SetWakerResponse
-	(*ListBuildExecutionsResponse)(nil), // 22: pawl.api.v1.ListBuildExecutionsResponse
-	(*ReplayOnBuildResponse)(nil),       // 23: pawl.api.v1.ReplayOnBuildResponse
+	(*RegisterApplicationRequest)(nil),  // 5: pawl.api.v1.RegisterApplicationRequest
+	(*RegisterApplicationResponse)(nil), // 6: pawl.api.v1.RegisterApplicationResponse
+	(*NamedApplication)(nil),            // 7: pawl.api.v1.NamedApplication
+	(*DeclaredName)(nil),                // 8: pawl.api.v1.DeclaredName
+	(*PromoteBuildRequest)(nil),         // 9: pawl.api.v1.PromoteBuildRequest
+	(*PromoteBuildResponse)(nil),        // 10: pawl.api.v1.PromoteBuildResponse
+	(*ListBuildsRequest)(nil),           // 11: pawl.api.v1.ListBuildsRequest
+	(*ListBuildsResponse)(nil),          // 12: pawl.api.v1.ListBuildsResponse
+	(*GetBuildRequest)(nil),             // 13: pawl.api.v1.GetBuildRequest
+	(*GetBuildResponse)(nil),            // 14: pawl.api.v1.GetBuildResponse
+	(*DeleteBuildRequest)(nil),          // 15: pawl.api.v1.DeleteBuildRequest
+	(*DeleteBuildResponse)(nil),         // 16: pawl.api.v1.DeleteBuildResponse
+	(*timestamppb.Timestamp)(nil),       // 17: google.protobuf.Timestamp
+	(*Waker)(nil),                       // 18: pawl.api.v1.Waker
+	(*RegisterFunctionRequest)(nil),     // 19: pawl.api.v1.RegisterFunctionRequest
+	(*StepDefaults)(nil),                // 20: pawl.api.v1.StepDefaults
+	(*Read)(nil),                        // 21: pawl.api.v1.Read
+	(*SetWakerRequest)(nil),             // 22: pawl.api.v1.SetWakerRequest
+	(*ListBuildExecutionsRequest)(nil),  // 23: pawl.api.v1.ListBuildExecutionsRequest
+	(*ReplayOnBuildRequest)(nil),        // 24: pawl.api.v1.ReplayOnBuildRequest
+	(*SetWakerResponse)(nil),            // 25: pawl.api.v1.SetWakerResponse
+	(*ListBuildExecutionsResponse)(nil), // 26: pawl.api.v1.ListBuildExecutionsResponse
+	(*ReplayOnBuildResponse)(nil),       // 27: pawl.api.v1.ReplayOnBuildResponse
 }
 var file_pawl_api_v1_build_proto_depIdxs = []int32{
 	0,  // 0: pawl.api.v1.Build.status:type_name -> pawl.api.v1.Build.Status
-	13, // 1: pawl.api.v1.Build.created:type_name -> google.protobuf.Timestamp
-	13, // 2: pawl.api.v1.Build.promoted:type_name -> google.protobuf.Timestamp
+	17, // 1: pawl.api.v1.Build.created:type_name -> google.protobuf.Timestamp
+	17, // 2: pawl.api.v1.Build.promoted:type_name -> google.protobuf.Timestamp
 	2,  // 3: pawl.api.v1.Build.total:type_name -> pawl.api.v1.BuildOutcomes
 	2,  // 4: pawl.api.v1.Build.recent:type_name -> pawl.api.v1.BuildOutcomes
-	13, // 5: pawl.api.v1.Build.recent_since:type_name -> google.protobuf.Timestamp
-	14, // 6: pawl.api.v1.Build.waker:type_name -> pawl.api.v1.Waker
-	15, // 7: pawl.api.v1.RegisterBuildRequest.functions:type_name -> pawl.api.v1.RegisterFunctionRequest
-	16, // 8: pawl.api.v1.RegisterBuildRequest.steps:type_name -> pawl.api.v1.StepDefaults
+	17, // 5: pawl.api.v1.Build.recent_since:type_name -> google.protobuf.Timestamp
+	18, // 6: pawl.api.v1.Build.waker:type_name -> pawl.api.v1.Waker
+	19, // 7: pawl.api.v1.RegisterBuildRequest.functions:type_name -> pawl.api.v1.RegisterFunctionRequest
+	20, // 8: pawl.api.v1.RegisterBuildRequest.steps:type_name -> pawl.api.v1.StepDefaults
 	0,  // 9: pawl.api.v1.RegisterBuildResponse.status:type_name -> pawl.api.v1.Build.Status
-	1,  // 10: pawl.api.v1.PromoteBuildResponse.build:type_name -> pawl.api.v1.Build
-	17, // 11: pawl.api.v1.ListBuildsRequest.read:type_name -> pawl.api.v1.Read
-	1,  // 12: pawl.api.v1.ListBuildsResponse.builds:type_name -> pawl.api.v1.Build
-	17, // 13: pawl.api.v1.GetBuildRequest.read:type_name -> pawl.api.v1.Read
-	1,  // 14: pawl.api.v1.GetBuildResponse.build:type_name -> pawl.api.v1.Build
-	3,  // 15: pawl.api.v1.BuildService.Register:input_type -> pawl.api.v1.RegisterBuildRequest
-	5,  // 16: pawl.api.v1.BuildService.Promote:input_type -> pawl.api.v1.PromoteBuildRequest
-	18, // 17: pawl.api.v1.BuildService.SetWaker:input_type -> pawl.api.v1.SetWakerRequest
-	7,  // 18: pawl.api.v1.BuildService.List:input_type -> pawl.api.v1.ListBuildsRequest
-	9,  // 19: pawl.api.v1.BuildService.Get:input_type -> pawl.api.v1.GetBuildRequest
-	19, // 20: pawl.api.v1.BuildService.ListExecutions:input_type -> pawl.api.v1.ListBuildExecutionsRequest
-	20, // 21: pawl.api.v1.BuildService.Replay:input_type -> pawl.api.v1.ReplayOnBuildRequest
-	11, // 22: pawl.api.v1.BuildService.Delete:input_type -> pawl.api.v1.DeleteBuildRequest
-	4,  // 23: pawl.api.v1.BuildService.Register:output_type -> pawl.api.v1.RegisterBuildResponse
-	6,  // 24: pawl.api.v1.BuildService.Promote:output_type -> pawl.api.v1.PromoteBuildResponse
-	21, // 25: pawl.api.v1.BuildService.SetWaker:output_type -> pawl.api.v1.SetWakerResponse
-	8,  // 26: pawl.api.v1.BuildService.List:output_type -> pawl.api.v1.ListBuildsResponse
-	10, // 27: pawl.api.v1.BuildService.Get:output_type -> pawl.api.v1.GetBuildResponse
-	22, // 28: pawl.api.v1.BuildService.ListExecutions:output_type -> pawl.api.v1.ListBuildExecutionsResponse
-	23, // 29: pawl.api.v1.BuildService.Replay:output_type -> pawl.api.v1.ReplayOnBuildResponse
-	12, // 30: pawl.api.v1.BuildService.Delete:output_type -> pawl.api.v1.DeleteBuildResponse
-	23, // [23:31] is the sub-list for method output_type
-	15, // [15:23] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	19, // 10: pawl.api.v1.RegisterApplicationRequest.functions:type_name -> pawl.api.v1.RegisterFunctionRequest
+	8,  // 11: pawl.api.v1.NamedApplication.names:type_name -> pawl.api.v1.DeclaredName
+	1,  // 12: pawl.api.v1.PromoteBuildResponse.build:type_name -> pawl.api.v1.Build
+	21, // 13: pawl.api.v1.ListBuildsRequest.read:type_name -> pawl.api.v1.Read
+	1,  // 14: pawl.api.v1.ListBuildsResponse.builds:type_name -> pawl.api.v1.Build
+	7,  // 15: pawl.api.v1.ListBuildsResponse.applications:type_name -> pawl.api.v1.NamedApplication
+	21, // 16: pawl.api.v1.GetBuildRequest.read:type_name -> pawl.api.v1.Read
+	1,  // 17: pawl.api.v1.GetBuildResponse.build:type_name -> pawl.api.v1.Build
+	3,  // 18: pawl.api.v1.BuildService.Register:input_type -> pawl.api.v1.RegisterBuildRequest
+	5,  // 19: pawl.api.v1.BuildService.RegisterApplication:input_type -> pawl.api.v1.RegisterApplicationRequest
+	9,  // 20: pawl.api.v1.BuildService.Promote:input_type -> pawl.api.v1.PromoteBuildRequest
+	22, // 21: pawl.api.v1.BuildService.SetWaker:input_type -> pawl.api.v1.SetWakerRequest
+	11, // 22: pawl.api.v1.BuildService.List:input_type -> pawl.api.v1.ListBuildsRequest
+	13, // 23: pawl.api.v1.BuildService.Get:input_type -> pawl.api.v1.GetBuildRequest
+	23, // 24: pawl.api.v1.BuildService.ListExecutions:input_type -> pawl.api.v1.ListBuildExecutionsRequest
+	24, // 25: pawl.api.v1.BuildService.Replay:input_type -> pawl.api.v1.ReplayOnBuildRequest
+	15, // 26: pawl.api.v1.BuildService.Delete:input_type -> pawl.api.v1.DeleteBuildRequest
+	4,  // 27: pawl.api.v1.BuildService.Register:output_type -> pawl.api.v1.RegisterBuildResponse
+	6,  // 28: pawl.api.v1.BuildService.RegisterApplication:output_type -> pawl.api.v1.RegisterApplicationResponse
+	10, // 29: pawl.api.v1.BuildService.Promote:output_type -> pawl.api.v1.PromoteBuildResponse
+	25, // 30: pawl.api.v1.BuildService.SetWaker:output_type -> pawl.api.v1.SetWakerResponse
+	12, // 31: pawl.api.v1.BuildService.List:output_type -> pawl.api.v1.ListBuildsResponse
+	14, // 32: pawl.api.v1.BuildService.Get:output_type -> pawl.api.v1.GetBuildResponse
+	26, // 33: pawl.api.v1.BuildService.ListExecutions:output_type -> pawl.api.v1.ListBuildExecutionsResponse
+	27, // 34: pawl.api.v1.BuildService.Replay:output_type -> pawl.api.v1.ReplayOnBuildResponse
+	16, // 35: pawl.api.v1.BuildService.Delete:output_type -> pawl.api.v1.DeleteBuildResponse
+	27, // [27:36] is the sub-list for method output_type
+	18, // [18:27] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_build_proto_init() }
@@ -1269,14 +1598,14 @@ func file_pawl_api_v1_build_proto_init() {
 	file_pawl_api_v1_drain_proto_init()
 	file_pawl_api_v1_function_proto_init()
 	file_pawl_api_v1_waker_proto_init()
-	file_pawl_api_v1_build_proto_msgTypes[4].OneofWrappers = []any{}
+	file_pawl_api_v1_build_proto_msgTypes[8].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pawl_api_v1_build_proto_rawDesc), len(file_pawl_api_v1_build_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   12,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

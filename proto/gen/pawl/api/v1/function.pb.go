@@ -580,7 +580,10 @@ type RegisterFunctionRequest struct {
 	// For a method: the state version of its entity, from 1. 0 means that it is unknown.
 	StateVersion uint32 `protobuf:"varint,92,opt,name=state_version,json=stateVersion,proto3" json:"state_version,omitempty"`
 	// The fields of the input and the result. The server ignores them unless protocol is set.
-	Fields        *PayloadFields `protobuf:"bytes,93,opt,name=fields,proto3" json:"fields,omitempty"`
+	Fields *PayloadFields `protobuf:"bytes,93,opt,name=fields,proto3" json:"fields,omitempty"`
+	// The name of the worker's application, if it is not pinned. The call then removes no trigger, and changes no
+	// setting of a function that has another owner.
+	Application   string `protobuf:"bytes,94,opt,name=application,proto3" json:"application,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -718,6 +721,13 @@ func (x *RegisterFunctionRequest) GetFields() *PayloadFields {
 		return x.Fields
 	}
 	return nil
+}
+
+func (x *RegisterFunctionRequest) GetApplication() string {
+	if x != nil {
+		return x.Application
+	}
+	return ""
 }
 
 // PayloadFields declares the fields of an input and of a result; see docs/internals/renamed-fields.md. Each is a
@@ -1436,7 +1446,9 @@ type RegisterStepsRequest struct {
 	Domain string `protobuf:"bytes,60,opt,name=domain,proto3" json:"domain,omitempty"`
 	// The lowest name among the worker's functions, if it has any. It distinguishes the fields of two programs
 	// that have a step with the same name.
-	Program       string `protobuf:"bytes,61,opt,name=program,proto3" json:"program,omitempty"`
+	Program string `protobuf:"bytes,61,opt,name=program,proto3" json:"program,omitempty"`
+	// As in RegisterFunctionRequest.
+	Application   string `protobuf:"bytes,62,opt,name=application,proto3" json:"application,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1492,6 +1504,13 @@ func (x *RegisterStepsRequest) GetProgram() string {
 	return ""
 }
 
+func (x *RegisterStepsRequest) GetApplication() string {
+	if x != nil {
+		return x.Application
+	}
+	return ""
+}
+
 // StepDefaults holds the options that a step declares in code. Unset fields keep Pawl's defaults.
 type StepDefaults struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1510,7 +1529,12 @@ type StepDefaults struct {
 	// Park a function's call that has no attempt left, instead of failing it.
 	Park *bool `protobuf:"varint,9,opt,name=park,proto3,oneof" json:"park,omitempty"`
 	// The fields of the step's input and result. They are not an option.
-	Fields        *PayloadFields `protobuf:"bytes,10,opt,name=fields,proto3" json:"fields,omitempty"`
+	Fields *PayloadFields `protobuf:"bytes,10,opt,name=fields,proto3" json:"fields,omitempty"`
+	// The name of the step's compensation, or empty if it has none. It is not an option: Pawl never runs it because of
+	// this field, and only reports the remote calls that lack a compensation. If it is unset, the record does not change.
+	Compensation *string `protobuf:"bytes,11,opt,name=compensation,proto3,oneof" json:"compensation,omitempty"`
+	// The program also has a remote declaration with this name, whose calls run its own step.
+	AlsoRemote    bool `protobuf:"varint,12,opt,name=also_remote,json=alsoRemote,proto3" json:"also_remote,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1613,6 +1637,20 @@ func (x *StepDefaults) GetFields() *PayloadFields {
 		return x.Fields
 	}
 	return nil
+}
+
+func (x *StepDefaults) GetCompensation() string {
+	if x != nil && x.Compensation != nil {
+		return *x.Compensation
+	}
+	return ""
+}
+
+func (x *StepDefaults) GetAlsoRemote() bool {
+	if x != nil {
+		return x.AlsoRemote
+	}
+	return false
 }
 
 type RegisterStepsResponse struct {
@@ -1988,7 +2026,7 @@ func (*ListFeaturesRequest) Descriptor() ([]byte, []int) {
 
 type ListFeaturesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Any of builds, cancel_final, cancel_once, checkpoints, compensation_selection, forward_only, inline_steps,
+	// Any of applications, builds, cancel_final, cancel_once, checkpoints, compensation_selection, forward_only, inline_steps,
 	// interaction, keep_keys, message_order, namespaces, repairs, request_context, rerun_all_later, rerun_result,
 	// skipped_time, stall_exits, step_defaults, task_logs, tools and triggers.
 	Features      []string `protobuf:"bytes,1,rep,name=features,proto3" json:"features,omitempty"`
@@ -3831,7 +3869,9 @@ type CallReceipt struct {
 	ResponseMillis int64  `protobuf:"varint,4,opt,name=response_millis,json=responseMillis,proto3" json:"response_millis,omitempty"`
 	IdempotencyKey string `protobuf:"bytes,5,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
 	// The W3C trace context of the attempt's span. Its tracestate is that of the function's task.
-	Traceparent   string `protobuf:"bytes,6,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
+	Traceparent string `protobuf:"bytes,6,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
+	// A message about this call for the worker's log, or empty. The worker logs each distinct message once.
+	Warning       string `protobuf:"bytes,7,opt,name=warning,proto3" json:"warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3904,6 +3944,13 @@ func (x *CallReceipt) GetIdempotencyKey() string {
 func (x *CallReceipt) GetTraceparent() string {
 	if x != nil {
 		return x.Traceparent
+	}
+	return ""
+}
+
+func (x *CallReceipt) GetWarning() string {
+	if x != nil {
+		return x.Warning
 	}
 	return ""
 }
@@ -4006,7 +4053,7 @@ var File_pawl_api_v1_function_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\n" +
-	"\x1apawl/api/v1/function.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pawl/api/v1/call.proto\x1a\x18pawl/api/v1/common.proto\"\xcd\x04\n" +
+	"\x1apawl/api/v1/function.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16pawl/api/v1/call.proto\x1a\x18pawl/api/v1/common.proto\"\xef\x04\n" +
 	"\x17RegisterFunctionRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x05R\aversion\x12\x1a\n" +
@@ -4022,7 +4069,8 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\finput_fields\x18Z \x01(\tR\vinputFields\x12!\n" +
 	"\fstate_fields\x18[ \x01(\tR\vstateFields\x12#\n" +
 	"\rstate_version\x18\\ \x01(\rR\fstateVersion\x122\n" +
-	"\x06fields\x18] \x01(\v2\x1a.pawl.api.v1.PayloadFieldsR\x06fields\"=\n" +
+	"\x06fields\x18] \x01(\v2\x1a.pawl.api.v1.PayloadFieldsR\x06fields\x12 \n" +
+	"\vapplication\x18^ \x01(\tR\vapplication\"=\n" +
 	"\rPayloadFields\x12\x14\n" +
 	"\x05input\x18\x01 \x01(\tR\x05input\x12\x16\n" +
 	"\x06result\x18\x02 \x01(\tR\x06result\"\xaa\x01\n" +
@@ -4083,11 +4131,12 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\bOUTDATED\x10\x05\x12\n" +
 	"\n" +
 	"\x06DENIED\x10\x06\x12\v\n" +
-	"\aSKIPPED\x10\a\"y\n" +
+	"\aSKIPPED\x10\a\"\x9b\x01\n" +
 	"\x14RegisterStepsRequest\x12/\n" +
 	"\x05steps\x18\x01 \x03(\v2\x19.pawl.api.v1.StepDefaultsR\x05steps\x12\x16\n" +
 	"\x06domain\x18< \x01(\tR\x06domain\x12\x18\n" +
-	"\aprogram\x18= \x01(\tR\aprogram\"\xc2\x05\n" +
+	"\aprogram\x18= \x01(\tR\aprogram\x12 \n" +
+	"\vapplication\x18> \x01(\tR\vapplication\"\x9d\x06\n" +
 	"\fStepDefaults\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
 	"\aretries\x18\x02 \x01(\x05H\x00R\aretries\x88\x01\x01\x123\n" +
@@ -4099,7 +4148,10 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x18progress_timeout_seconds\x18\b \x01(\x05H\x05R\x16progressTimeoutSeconds\x88\x01\x01\x12\x17\n" +
 	"\x04park\x18\t \x01(\bH\x06R\x04park\x88\x01\x01\x122\n" +
 	"\x06fields\x18\n" +
-	" \x01(\v2\x1a.pawl.api.v1.PayloadFieldsR\x06fields\"J\n" +
+	" \x01(\v2\x1a.pawl.api.v1.PayloadFieldsR\x06fields\x12'\n" +
+	"\fcompensation\x18\v \x01(\tH\aR\fcompensation\x88\x01\x01\x12\x1f\n" +
+	"\valso_remote\x18\f \x01(\bR\n" +
+	"alsoRemote\"J\n" +
 	"\aBackoff\x12\x17\n" +
 	"\x13BACKOFF_UNSPECIFIED\x10\x00\x12\t\n" +
 	"\x05FIXED\x10\x01\x12\n" +
@@ -4113,7 +4165,8 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x10_timeout_secondsB\x18\n" +
 	"\x16_total_timeout_secondsB\x1b\n" +
 	"\x19_progress_timeout_secondsB\a\n" +
-	"\x05_park\"q\n" +
+	"\x05_parkB\x0f\n" +
+	"\r_compensation\"q\n" +
 	"\x15RegisterStepsResponse\x12<\n" +
 	"\fdeclarations\x18\x01 \x03(\v2\x18.pawl.api.v1.DeclarationR\fdeclarations\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\tR\bposition\"P\n" +
@@ -4324,14 +4377,15 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\rAdvanceResult\x12\x18\n" +
 	"\aentries\x18\x01 \x01(\rR\aentries\x12\x1a\n" +
 	"\breleased\x18\x02 \x01(\bR\breleased\x12.\n" +
-	"\x05calls\x18\x03 \x03(\v2\x18.pawl.api.v1.CallReceiptR\x05calls\"\xc0\x01\n" +
+	"\x05calls\x18\x03 \x03(\v2\x18.pawl.api.v1.CallReceiptR\x05calls\"\xda\x01\n" +
 	"\vCallReceipt\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x17\n" +
 	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12\x14\n" +
 	"\x05lease\x18\x03 \x01(\x04R\x05lease\x12'\n" +
 	"\x0fresponse_millis\x18\x04 \x01(\x03R\x0eresponseMillis\x12'\n" +
 	"\x0fidempotency_key\x18\x05 \x01(\tR\x0eidempotencyKey\x12 \n" +
-	"\vtraceparent\x18\x06 \x01(\tR\vtraceparent\"\xc1\x01\n" +
+	"\vtraceparent\x18\x06 \x01(\tR\vtraceparent\x12\x18\n" +
+	"\awarning\x18\a \x01(\tR\awarning\"\xc1\x01\n" +
 	"\n" +
 	"ReadReport\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\rR\x04from\x12\x1f\n" +

@@ -75,7 +75,9 @@ type ListWorkersResponse struct {
 	// At most 256.
 	Clashes []*StepClash `protobuf:"bytes,60,rep,name=clashes,proto3" json:"clashes,omitempty"`
 	// At most 256. They are returned with the clashes, and do not depend on the connected workers.
-	Conflicts     []*NameConflict `protobuf:"bytes,61,rep,name=conflicts,proto3" json:"conflicts,omitempty"`
+	Conflicts []*NameConflict `protobuf:"bytes,61,rep,name=conflicts,proto3" json:"conflicts,omitempty"`
+	// At most 256. It is returned with the clashes.
+	Advice        []*ServiceAdvice `protobuf:"bytes,62,rep,name=advice,proto3" json:"advice,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -138,6 +140,66 @@ func (x *ListWorkersResponse) GetConflicts() []*NameConflict {
 	return nil
 }
 
+func (x *ListWorkersResponse) GetAdvice() []*ServiceAdvice {
+	if x != nil {
+		return x.Advice
+	}
+	return nil
+}
+
+// ServiceAdvice describes a risk in how programs declare their names, triggers or remote calls.
+type ServiceAdvice struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Problem       string                 `protobuf:"bytes,1,opt,name=problem,proto3" json:"problem,omitempty"`
+	Remedy        string                 `protobuf:"bytes,2,opt,name=remedy,proto3" json:"remedy,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ServiceAdvice) Reset() {
+	*x = ServiceAdvice{}
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ServiceAdvice) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ServiceAdvice) ProtoMessage() {}
+
+func (x *ServiceAdvice) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ServiceAdvice.ProtoReflect.Descriptor instead.
+func (*ServiceAdvice) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ServiceAdvice) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
+func (x *ServiceAdvice) GetRemedy() string {
+	if x != nil {
+		return x.Remedy
+	}
+	return ""
+}
+
 // NameConflict is a name that a promoted build declares, and another application or a program without a build too.
 type NameConflict struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -156,7 +218,7 @@ type NameConflict struct {
 
 func (x *NameConflict) Reset() {
 	*x = NameConflict{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[2]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -168,7 +230,7 @@ func (x *NameConflict) String() string {
 func (*NameConflict) ProtoMessage() {}
 
 func (x *NameConflict) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[2]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -181,7 +243,7 @@ func (x *NameConflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NameConflict.ProtoReflect.Descriptor instead.
 func (*NameConflict) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{2}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *NameConflict) GetKind() string {
@@ -239,7 +301,7 @@ type StepClash struct {
 
 func (x *StepClash) Reset() {
 	*x = StepClash{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[3]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -251,7 +313,7 @@ func (x *StepClash) String() string {
 func (*StepClash) ProtoMessage() {}
 
 func (x *StepClash) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[3]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -264,7 +326,7 @@ func (x *StepClash) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepClash.ProtoReflect.Descriptor instead.
 func (*StepClash) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{3}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *StepClash) GetQueue() string {
@@ -337,13 +399,15 @@ type Worker struct {
 	// The step or task type that occupies the most slots of the worker, and their number.
 	BusiestStep      string `protobuf:"bytes,12,opt,name=busiest_step,json=busiestStep,proto3" json:"busiest_step,omitempty"`
 	BusiestStepSlots int32  `protobuf:"varint,13,opt,name=busiest_step_slots,json=busiestStepSlots,proto3" json:"busiest_step_slots,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// As in Hello.
+	Application   string `protobuf:"bytes,62,opt,name=application,proto3" json:"application,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Worker) Reset() {
 	*x = Worker{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[4]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -355,7 +419,7 @@ func (x *Worker) String() string {
 func (*Worker) ProtoMessage() {}
 
 func (x *Worker) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[4]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -368,7 +432,7 @@ func (x *Worker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Worker.ProtoReflect.Descriptor instead.
 func (*Worker) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{4}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Worker) GetName() string {
@@ -462,6 +526,13 @@ func (x *Worker) GetBusiestStepSlots() int32 {
 	return 0
 }
 
+func (x *Worker) GetApplication() string {
+	if x != nil {
+		return x.Application
+	}
+	return ""
+}
+
 type WorkRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// In the first message only.
@@ -479,7 +550,7 @@ type WorkRequest struct {
 
 func (x *WorkRequest) Reset() {
 	*x = WorkRequest{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[5]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -491,7 +562,7 @@ func (x *WorkRequest) String() string {
 func (*WorkRequest) ProtoMessage() {}
 
 func (x *WorkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[5]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -504,7 +575,7 @@ func (x *WorkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRequest.ProtoReflect.Descriptor instead.
 func (*WorkRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{5}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *WorkRequest) GetHello() *Hello {
@@ -554,7 +625,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -566,7 +637,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -579,7 +650,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{6}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Heartbeat) GetReceived() uint64 {
@@ -648,13 +719,15 @@ type Hello struct {
 	SharedSteps []string `protobuf:"bytes,60,rep,name=shared_steps,json=sharedSteps,proto3" json:"shared_steps,omitempty"`
 	// The queues of the functions that this worker serves on its other streams; at most 256.
 	OtherFunctions []string `protobuf:"bytes,61,rep,name=other_functions,json=otherFunctions,proto3" json:"other_functions,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The name of the worker's application, if it is not pinned; see BuildService.RegisterApplication.
+	Application   string `protobuf:"bytes,62,opt,name=application,proto3" json:"application,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -666,7 +739,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -679,7 +752,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{7}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Hello) GetWorker() string {
@@ -766,6 +839,13 @@ func (x *Hello) GetOtherFunctions() []string {
 	return nil
 }
 
+func (x *Hello) GetApplication() string {
+	if x != nil {
+		return x.Application
+	}
+	return ""
+}
+
 type HeldLease struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Call   uint64                 `protobuf:"varint,1,opt,name=call,proto3" json:"call,omitempty"`
@@ -779,7 +859,7 @@ type HeldLease struct {
 
 func (x *HeldLease) Reset() {
 	*x = HeldLease{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -791,7 +871,7 @@ func (x *HeldLease) String() string {
 func (*HeldLease) ProtoMessage() {}
 
 func (x *HeldLease) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -804,7 +884,7 @@ func (x *HeldLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldLease.ProtoReflect.Descriptor instead.
 func (*HeldLease) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{8}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *HeldLease) GetCall() uint64 {
@@ -858,7 +938,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -870,7 +950,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -883,7 +963,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{9}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Report) GetCall() uint64 {
@@ -1035,7 +1115,7 @@ type CompleteReport struct {
 
 func (x *CompleteReport) Reset() {
 	*x = CompleteReport{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1047,7 +1127,7 @@ func (x *CompleteReport) String() string {
 func (*CompleteReport) ProtoMessage() {}
 
 func (x *CompleteReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1060,7 +1140,7 @@ func (x *CompleteReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompleteReport.ProtoReflect.Descriptor instead.
 func (*CompleteReport) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{10}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CompleteReport) GetOutput() string {
@@ -1097,7 +1177,7 @@ type FailReport struct {
 
 func (x *FailReport) Reset() {
 	*x = FailReport{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1109,7 +1189,7 @@ func (x *FailReport) String() string {
 func (*FailReport) ProtoMessage() {}
 
 func (x *FailReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1122,7 +1202,7 @@ func (x *FailReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailReport.ProtoReflect.Descriptor instead.
 func (*FailReport) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{11}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *FailReport) GetReason() string {
@@ -1193,7 +1273,7 @@ type ProgressReport struct {
 
 func (x *ProgressReport) Reset() {
 	*x = ProgressReport{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[12]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1205,7 +1285,7 @@ func (x *ProgressReport) String() string {
 func (*ProgressReport) ProtoMessage() {}
 
 func (x *ProgressReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[12]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1218,7 +1298,7 @@ func (x *ProgressReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgressReport.ProtoReflect.Descriptor instead.
 func (*ProgressReport) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{12}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ProgressReport) GetOutput() string {
@@ -1244,7 +1324,7 @@ type ExtendReport struct {
 
 func (x *ExtendReport) Reset() {
 	*x = ExtendReport{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[13]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1256,7 +1336,7 @@ func (x *ExtendReport) String() string {
 func (*ExtendReport) ProtoMessage() {}
 
 func (x *ExtendReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[13]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1269,7 +1349,7 @@ func (x *ExtendReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExtendReport.ProtoReflect.Descriptor instead.
 func (*ExtendReport) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{13}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{14}
 }
 
 // ReturnReport returns a task that the worker has not started, and will never start under this
@@ -1282,7 +1362,7 @@ type ReturnReport struct {
 
 func (x *ReturnReport) Reset() {
 	*x = ReturnReport{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[14]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1294,7 +1374,7 @@ func (x *ReturnReport) String() string {
 func (*ReturnReport) ProtoMessage() {}
 
 func (x *ReturnReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[14]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1307,7 +1387,7 @@ func (x *ReturnReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnReport.ProtoReflect.Descriptor instead.
 func (*ReturnReport) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{14}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{15}
 }
 
 type WorkResponse struct {
@@ -1330,7 +1410,7 @@ type WorkResponse struct {
 
 func (x *WorkResponse) Reset() {
 	*x = WorkResponse{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[15]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1342,7 +1422,7 @@ func (x *WorkResponse) String() string {
 func (*WorkResponse) ProtoMessage() {}
 
 func (x *WorkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[15]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1355,7 +1435,7 @@ func (x *WorkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkResponse.ProtoReflect.Descriptor instead.
 func (*WorkResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{15}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *WorkResponse) GetTasks() []*LeasedTask {
@@ -1423,7 +1503,7 @@ type ReportResult struct {
 
 func (x *ReportResult) Reset() {
 	*x = ReportResult{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[16]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1435,7 +1515,7 @@ func (x *ReportResult) String() string {
 func (*ReportResult) ProtoMessage() {}
 
 func (x *ReportResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[16]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1448,7 +1528,7 @@ func (x *ReportResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportResult.ProtoReflect.Descriptor instead.
 func (*ReportResult) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{16}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReportResult) GetCall() uint64 {
@@ -1506,12 +1586,16 @@ const file_pawl_api_v1_worker_proto_rawDesc = "" +
 	"\n" +
 	"\x18pawl/api/v1/worker.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x1apawl/api/v1/function.proto\x1a\x16pawl/api/v1/task.proto\".\n" +
 	"\x12ListWorkersRequest\x12\x18\n" +
-	"\aclashes\x18< \x01(\bR\aclashes\"\xcd\x01\n" +
+	"\aclashes\x18< \x01(\bR\aclashes\"\x81\x02\n" +
 	"\x13ListWorkersResponse\x12-\n" +
 	"\aworkers\x18\x01 \x03(\v2\x13.pawl.api.v1.WorkerR\aworkers\x12\x1c\n" +
 	"\tunreached\x18\x02 \x03(\tR\tunreached\x120\n" +
 	"\aclashes\x18< \x03(\v2\x16.pawl.api.v1.StepClashR\aclashes\x127\n" +
-	"\tconflicts\x18= \x03(\v2\x19.pawl.api.v1.NameConflictR\tconflicts\"x\n" +
+	"\tconflicts\x18= \x03(\v2\x19.pawl.api.v1.NameConflictR\tconflicts\x122\n" +
+	"\x06advice\x18> \x03(\v2\x1a.pawl.api.v1.ServiceAdviceR\x06advice\"A\n" +
+	"\rServiceAdvice\x12\x18\n" +
+	"\aproblem\x18\x01 \x01(\tR\aproblem\x12\x16\n" +
+	"\x06remedy\x18\x02 \x01(\tR\x06remedy\"x\n" +
 	"\fNameConflict\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -1526,7 +1610,7 @@ const file_pawl_api_v1_worker_proto_rawDesc = "" +
 	"\x12unrestricted_tasks\x18\x04 \x01(\bR\x11unrestrictedTasks\x12\x1f\n" +
 	"\vin_workflow\x18\x05 \x01(\bR\n" +
 	"inWorkflow\x12(\n" +
-	"\x10defaults_in_code\x18\x06 \x01(\bR\x0edefaultsInCode\"\x87\x03\n" +
+	"\x10defaults_in_code\x18\x06 \x01(\bR\x0edefaultsInCode\"\xa9\x03\n" +
 	"\x06Worker\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x16\n" +
@@ -1541,7 +1625,8 @@ const file_pawl_api_v1_worker_proto_rawDesc = "" +
 	" \x03(\tR\rblockedQueues\x12\x18\n" +
 	"\aoverdue\x18\v \x01(\x05R\aoverdue\x12!\n" +
 	"\fbusiest_step\x18\f \x01(\tR\vbusiestStep\x12,\n" +
-	"\x12busiest_step_slots\x18\r \x01(\x05R\x10busiestStepSlots\"\xb4\x01\n" +
+	"\x12busiest_step_slots\x18\r \x01(\x05R\x10busiestStepSlots\x12 \n" +
+	"\vapplication\x18> \x01(\tR\vapplication\"\xb4\x01\n" +
 	"\vWorkRequest\x12(\n" +
 	"\x05hello\x18\x01 \x01(\v2\x12.pawl.api.v1.HelloR\x05hello\x12\x16\n" +
 	"\x06credit\x18\x02 \x01(\x05R\x06credit\x12-\n" +
@@ -1551,7 +1636,7 @@ const file_pawl_api_v1_worker_proto_rawDesc = "" +
 	"\breceived\x18\x01 \x01(\x04R\breceived\x12\x16\n" +
 	"\x06leases\x18\x02 \x03(\x04R\x06leases\x12%\n" +
 	"\x0eblocked_millis\x18\x03 \x01(\x03R\rblockedMillis\x12%\n" +
-	"\x0eblocked_queues\x18\x04 \x03(\tR\rblockedQueues\"\xbe\x03\n" +
+	"\x0eblocked_queues\x18\x04 \x03(\tR\rblockedQueues\"\xe0\x03\n" +
 	"\x05Hello\x12\x16\n" +
 	"\x06worker\x18\x01 \x01(\tR\x06worker\x12\x16\n" +
 	"\x06queues\x18\x02 \x03(\tR\x06queues\x12*\n" +
@@ -1565,7 +1650,8 @@ const file_pawl_api_v1_worker_proto_rawDesc = "" +
 	"\x05local\x18\n" +
 	" \x03(\v2\x16.pawl.api.v1.HeldLeaseR\x05local\x12!\n" +
 	"\fshared_steps\x18< \x03(\tR\vsharedSteps\x12'\n" +
-	"\x0fother_functions\x18= \x03(\tR\x0eotherFunctions\"w\n" +
+	"\x0fother_functions\x18= \x03(\tR\x0eotherFunctions\x12 \n" +
+	"\vapplication\x18> \x01(\tR\vapplication\"w\n" +
 	"\tHeldLease\x12\x12\n" +
 	"\x04call\x18\x01 \x01(\x04R\x04call\x12\x17\n" +
 	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12\x14\n" +
@@ -1632,67 +1718,69 @@ func file_pawl_api_v1_worker_proto_rawDescGZIP() []byte {
 	return file_pawl_api_v1_worker_proto_rawDescData
 }
 
-var file_pawl_api_v1_worker_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_pawl_api_v1_worker_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_pawl_api_v1_worker_proto_goTypes = []any{
 	(*ListWorkersRequest)(nil),    // 0: pawl.api.v1.ListWorkersRequest
 	(*ListWorkersResponse)(nil),   // 1: pawl.api.v1.ListWorkersResponse
-	(*NameConflict)(nil),          // 2: pawl.api.v1.NameConflict
-	(*StepClash)(nil),             // 3: pawl.api.v1.StepClash
-	(*Worker)(nil),                // 4: pawl.api.v1.Worker
-	(*WorkRequest)(nil),           // 5: pawl.api.v1.WorkRequest
-	(*Heartbeat)(nil),             // 6: pawl.api.v1.Heartbeat
-	(*Hello)(nil),                 // 7: pawl.api.v1.Hello
-	(*HeldLease)(nil),             // 8: pawl.api.v1.HeldLease
-	(*Report)(nil),                // 9: pawl.api.v1.Report
-	(*CompleteReport)(nil),        // 10: pawl.api.v1.CompleteReport
-	(*FailReport)(nil),            // 11: pawl.api.v1.FailReport
-	(*ProgressReport)(nil),        // 12: pawl.api.v1.ProgressReport
-	(*ExtendReport)(nil),          // 13: pawl.api.v1.ExtendReport
-	(*ReturnReport)(nil),          // 14: pawl.api.v1.ReturnReport
-	(*WorkResponse)(nil),          // 15: pawl.api.v1.WorkResponse
-	(*ReportResult)(nil),          // 16: pawl.api.v1.ReportResult
-	(*timestamppb.Timestamp)(nil), // 17: google.protobuf.Timestamp
-	(*AdvanceReport)(nil),         // 18: pawl.api.v1.AdvanceReport
-	(*ReadReport)(nil),            // 19: pawl.api.v1.ReadReport
-	(*LeasedTask)(nil),            // 20: pawl.api.v1.LeasedTask
-	(*GoElsewhere)(nil),           // 21: pawl.api.v1.GoElsewhere
-	(*Journal)(nil),               // 22: pawl.api.v1.Journal
-	(*ErrorDetail)(nil),           // 23: pawl.api.v1.ErrorDetail
-	(*AdvanceResult)(nil),         // 24: pawl.api.v1.AdvanceResult
+	(*ServiceAdvice)(nil),         // 2: pawl.api.v1.ServiceAdvice
+	(*NameConflict)(nil),          // 3: pawl.api.v1.NameConflict
+	(*StepClash)(nil),             // 4: pawl.api.v1.StepClash
+	(*Worker)(nil),                // 5: pawl.api.v1.Worker
+	(*WorkRequest)(nil),           // 6: pawl.api.v1.WorkRequest
+	(*Heartbeat)(nil),             // 7: pawl.api.v1.Heartbeat
+	(*Hello)(nil),                 // 8: pawl.api.v1.Hello
+	(*HeldLease)(nil),             // 9: pawl.api.v1.HeldLease
+	(*Report)(nil),                // 10: pawl.api.v1.Report
+	(*CompleteReport)(nil),        // 11: pawl.api.v1.CompleteReport
+	(*FailReport)(nil),            // 12: pawl.api.v1.FailReport
+	(*ProgressReport)(nil),        // 13: pawl.api.v1.ProgressReport
+	(*ExtendReport)(nil),          // 14: pawl.api.v1.ExtendReport
+	(*ReturnReport)(nil),          // 15: pawl.api.v1.ReturnReport
+	(*WorkResponse)(nil),          // 16: pawl.api.v1.WorkResponse
+	(*ReportResult)(nil),          // 17: pawl.api.v1.ReportResult
+	(*timestamppb.Timestamp)(nil), // 18: google.protobuf.Timestamp
+	(*AdvanceReport)(nil),         // 19: pawl.api.v1.AdvanceReport
+	(*ReadReport)(nil),            // 20: pawl.api.v1.ReadReport
+	(*LeasedTask)(nil),            // 21: pawl.api.v1.LeasedTask
+	(*GoElsewhere)(nil),           // 22: pawl.api.v1.GoElsewhere
+	(*Journal)(nil),               // 23: pawl.api.v1.Journal
+	(*ErrorDetail)(nil),           // 24: pawl.api.v1.ErrorDetail
+	(*AdvanceResult)(nil),         // 25: pawl.api.v1.AdvanceResult
 }
 var file_pawl_api_v1_worker_proto_depIdxs = []int32{
-	4,  // 0: pawl.api.v1.ListWorkersResponse.workers:type_name -> pawl.api.v1.Worker
-	3,  // 1: pawl.api.v1.ListWorkersResponse.clashes:type_name -> pawl.api.v1.StepClash
-	2,  // 2: pawl.api.v1.ListWorkersResponse.conflicts:type_name -> pawl.api.v1.NameConflict
-	17, // 3: pawl.api.v1.Worker.seen:type_name -> google.protobuf.Timestamp
-	7,  // 4: pawl.api.v1.WorkRequest.hello:type_name -> pawl.api.v1.Hello
-	9,  // 5: pawl.api.v1.WorkRequest.reports:type_name -> pawl.api.v1.Report
-	6,  // 6: pawl.api.v1.WorkRequest.heartbeat:type_name -> pawl.api.v1.Heartbeat
-	8,  // 7: pawl.api.v1.Hello.held:type_name -> pawl.api.v1.HeldLease
-	8,  // 8: pawl.api.v1.Hello.local:type_name -> pawl.api.v1.HeldLease
-	10, // 9: pawl.api.v1.Report.complete:type_name -> pawl.api.v1.CompleteReport
-	11, // 10: pawl.api.v1.Report.fail:type_name -> pawl.api.v1.FailReport
-	12, // 11: pawl.api.v1.Report.progress:type_name -> pawl.api.v1.ProgressReport
-	13, // 12: pawl.api.v1.Report.extend:type_name -> pawl.api.v1.ExtendReport
-	14, // 13: pawl.api.v1.Report.return:type_name -> pawl.api.v1.ReturnReport
-	18, // 14: pawl.api.v1.Report.advance:type_name -> pawl.api.v1.AdvanceReport
-	19, // 15: pawl.api.v1.Report.read:type_name -> pawl.api.v1.ReadReport
-	20, // 16: pawl.api.v1.WorkResponse.tasks:type_name -> pawl.api.v1.LeasedTask
-	16, // 17: pawl.api.v1.WorkResponse.results:type_name -> pawl.api.v1.ReportResult
-	21, // 18: pawl.api.v1.WorkResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
-	22, // 19: pawl.api.v1.WorkResponse.journals:type_name -> pawl.api.v1.Journal
-	23, // 20: pawl.api.v1.ReportResult.error:type_name -> pawl.api.v1.ErrorDetail
-	24, // 21: pawl.api.v1.ReportResult.advance:type_name -> pawl.api.v1.AdvanceResult
-	22, // 22: pawl.api.v1.ReportResult.journal:type_name -> pawl.api.v1.Journal
-	5,  // 23: pawl.api.v1.WorkerService.Work:input_type -> pawl.api.v1.WorkRequest
-	0,  // 24: pawl.api.v1.WorkerService.List:input_type -> pawl.api.v1.ListWorkersRequest
-	15, // 25: pawl.api.v1.WorkerService.Work:output_type -> pawl.api.v1.WorkResponse
-	1,  // 26: pawl.api.v1.WorkerService.List:output_type -> pawl.api.v1.ListWorkersResponse
-	25, // [25:27] is the sub-list for method output_type
-	23, // [23:25] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	5,  // 0: pawl.api.v1.ListWorkersResponse.workers:type_name -> pawl.api.v1.Worker
+	4,  // 1: pawl.api.v1.ListWorkersResponse.clashes:type_name -> pawl.api.v1.StepClash
+	3,  // 2: pawl.api.v1.ListWorkersResponse.conflicts:type_name -> pawl.api.v1.NameConflict
+	2,  // 3: pawl.api.v1.ListWorkersResponse.advice:type_name -> pawl.api.v1.ServiceAdvice
+	18, // 4: pawl.api.v1.Worker.seen:type_name -> google.protobuf.Timestamp
+	8,  // 5: pawl.api.v1.WorkRequest.hello:type_name -> pawl.api.v1.Hello
+	10, // 6: pawl.api.v1.WorkRequest.reports:type_name -> pawl.api.v1.Report
+	7,  // 7: pawl.api.v1.WorkRequest.heartbeat:type_name -> pawl.api.v1.Heartbeat
+	9,  // 8: pawl.api.v1.Hello.held:type_name -> pawl.api.v1.HeldLease
+	9,  // 9: pawl.api.v1.Hello.local:type_name -> pawl.api.v1.HeldLease
+	11, // 10: pawl.api.v1.Report.complete:type_name -> pawl.api.v1.CompleteReport
+	12, // 11: pawl.api.v1.Report.fail:type_name -> pawl.api.v1.FailReport
+	13, // 12: pawl.api.v1.Report.progress:type_name -> pawl.api.v1.ProgressReport
+	14, // 13: pawl.api.v1.Report.extend:type_name -> pawl.api.v1.ExtendReport
+	15, // 14: pawl.api.v1.Report.return:type_name -> pawl.api.v1.ReturnReport
+	19, // 15: pawl.api.v1.Report.advance:type_name -> pawl.api.v1.AdvanceReport
+	20, // 16: pawl.api.v1.Report.read:type_name -> pawl.api.v1.ReadReport
+	21, // 17: pawl.api.v1.WorkResponse.tasks:type_name -> pawl.api.v1.LeasedTask
+	17, // 18: pawl.api.v1.WorkResponse.results:type_name -> pawl.api.v1.ReportResult
+	22, // 19: pawl.api.v1.WorkResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
+	23, // 20: pawl.api.v1.WorkResponse.journals:type_name -> pawl.api.v1.Journal
+	24, // 21: pawl.api.v1.ReportResult.error:type_name -> pawl.api.v1.ErrorDetail
+	25, // 22: pawl.api.v1.ReportResult.advance:type_name -> pawl.api.v1.AdvanceResult
+	23, // 23: pawl.api.v1.ReportResult.journal:type_name -> pawl.api.v1.Journal
+	6,  // 24: pawl.api.v1.WorkerService.Work:input_type -> pawl.api.v1.WorkRequest
+	0,  // 25: pawl.api.v1.WorkerService.List:input_type -> pawl.api.v1.ListWorkersRequest
+	16, // 26: pawl.api.v1.WorkerService.Work:output_type -> pawl.api.v1.WorkResponse
+	1,  // 27: pawl.api.v1.WorkerService.List:output_type -> pawl.api.v1.ListWorkersResponse
+	26, // [26:28] is the sub-list for method output_type
+	24, // [24:26] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_worker_proto_init() }
@@ -1703,7 +1791,7 @@ func file_pawl_api_v1_worker_proto_init() {
 	file_pawl_api_v1_common_proto_init()
 	file_pawl_api_v1_function_proto_init()
 	file_pawl_api_v1_task_proto_init()
-	file_pawl_api_v1_worker_proto_msgTypes[9].OneofWrappers = []any{
+	file_pawl_api_v1_worker_proto_msgTypes[10].OneofWrappers = []any{
 		(*Report_Complete)(nil),
 		(*Report_Fail)(nil),
 		(*Report_Progress)(nil),
@@ -1718,7 +1806,7 @@ func file_pawl_api_v1_worker_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pawl_api_v1_worker_proto_rawDesc), len(file_pawl_api_v1_worker_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   17,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

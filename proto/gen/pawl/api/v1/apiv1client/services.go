@@ -103,10 +103,16 @@ type BuildServiceClient interface {
 	// "BUILD:". A new or changed event trigger needs definition.write.
 	// Errors: conflict if the build exists with other declarations.
 	Register(ctx context.Context, req *v1.RegisterBuildRequest) (*v1.RegisterBuildResponse, error)
+	// RegisterApplication records the functions and steps of a named application, which is not pinned; see
+	// docs/internals/applications.md. It needs the feature "applications". The caller needs definition.write, or
+	// task.work for each queue. Pruning needs definition.write.
+	// Errors: conflict if an entity type belongs to another application or program.
+	RegisterApplication(ctx context.Context, req *v1.RegisterApplicationRequest) (*v1.RegisterApplicationResponse, error)
 	// Promote sends all or a percentage of the application's new executions to a build. Errors:
 	// not_found; conflict if a queue of the build has no worker, another program serves one of its
 	// functions, or it removes a name that is in use. Unless force or skip_worker_check is set, Promote
 	// also probes the endpoint of a serverless build, and fails if the probe fails.
+	// For a named application, Promote needs take or release, and only changes the owners of names.
 	Promote(ctx context.Context, req *v1.PromoteBuildRequest) (*v1.PromoteBuildResponse, error)
 	// SetWaker calls the endpoint of a serverless build once, so that it registers, and then stores
 	// the endpoint. Errors: conflict if the call fails or reaches another build; not_found.
@@ -121,7 +127,7 @@ type BuildServiceClient interface {
 	// ExecutionService.Bulk then moves it; see BulkExecutionsRequest.drain. Errors: not_found; conflict
 	// if the target is not current.
 	Replay(ctx context.Context, req *v1.ReplayOnBuildRequest) (*v1.ReplayOnBuildResponse, error)
-	// Delete deletes a build. Errors: not_found; conflict if the build is in use.
+	// Delete deletes a build or a named application. Errors: not_found; conflict if it is in use.
 	Delete(ctx context.Context, req *v1.DeleteBuildRequest) (*v1.DeleteBuildResponse, error)
 }
 

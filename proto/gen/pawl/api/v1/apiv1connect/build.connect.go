@@ -36,6 +36,9 @@ const (
 const (
 	// BuildServiceRegisterProcedure is the fully-qualified name of the BuildService's Register RPC.
 	BuildServiceRegisterProcedure = "/pawl.api.v1.BuildService/Register"
+	// BuildServiceRegisterApplicationProcedure is the fully-qualified name of the BuildService's
+	// RegisterApplication RPC.
+	BuildServiceRegisterApplicationProcedure = "/pawl.api.v1.BuildService/RegisterApplication"
 	// BuildServicePromoteProcedure is the fully-qualified name of the BuildService's Promote RPC.
 	BuildServicePromoteProcedure = "/pawl.api.v1.BuildService/Promote"
 	// BuildServiceSetWakerProcedure is the fully-qualified name of the BuildService's SetWaker RPC.
@@ -71,6 +74,13 @@ func NewBuildServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 			httpClient,
 			baseURL+BuildServiceRegisterProcedure,
 			connect.WithSchema(buildServiceMethods.ByName("Register")),
+			connect.WithIdempotency(connect.IdempotencyIdempotent),
+			connect.WithClientOptions(opts...),
+		),
+		registerApplication: connect.NewClient[v1.RegisterApplicationRequest, v1.RegisterApplicationResponse](
+			httpClient,
+			baseURL+BuildServiceRegisterApplicationProcedure,
+			connect.WithSchema(buildServiceMethods.ByName("RegisterApplication")),
 			connect.WithIdempotency(connect.IdempotencyIdempotent),
 			connect.WithClientOptions(opts...),
 		),
@@ -125,19 +135,29 @@ func NewBuildServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 
 // buildServiceClient implements BuildServiceClient.
 type buildServiceClient struct {
-	register       *connect.Client[v1.RegisterBuildRequest, v1.RegisterBuildResponse]
-	promote        *connect.Client[v1.PromoteBuildRequest, v1.PromoteBuildResponse]
-	setWaker       *connect.Client[v1.SetWakerRequest, v1.SetWakerResponse]
-	list           *connect.Client[v1.ListBuildsRequest, v1.ListBuildsResponse]
-	get            *connect.Client[v1.GetBuildRequest, v1.GetBuildResponse]
-	listExecutions *connect.Client[v1.ListBuildExecutionsRequest, v1.ListBuildExecutionsResponse]
-	replay         *connect.Client[v1.ReplayOnBuildRequest, v1.ReplayOnBuildResponse]
-	delete         *connect.Client[v1.DeleteBuildRequest, v1.DeleteBuildResponse]
+	register            *connect.Client[v1.RegisterBuildRequest, v1.RegisterBuildResponse]
+	registerApplication *connect.Client[v1.RegisterApplicationRequest, v1.RegisterApplicationResponse]
+	promote             *connect.Client[v1.PromoteBuildRequest, v1.PromoteBuildResponse]
+	setWaker            *connect.Client[v1.SetWakerRequest, v1.SetWakerResponse]
+	list                *connect.Client[v1.ListBuildsRequest, v1.ListBuildsResponse]
+	get                 *connect.Client[v1.GetBuildRequest, v1.GetBuildResponse]
+	listExecutions      *connect.Client[v1.ListBuildExecutionsRequest, v1.ListBuildExecutionsResponse]
+	replay              *connect.Client[v1.ReplayOnBuildRequest, v1.ReplayOnBuildResponse]
+	delete              *connect.Client[v1.DeleteBuildRequest, v1.DeleteBuildResponse]
 }
 
 // Register calls pawl.api.v1.BuildService.Register.
 func (c *buildServiceClient) Register(ctx context.Context, req *v1.RegisterBuildRequest) (*v1.RegisterBuildResponse, error) {
 	response, err := c.register.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// RegisterApplication calls pawl.api.v1.BuildService.RegisterApplication.
+func (c *buildServiceClient) RegisterApplication(ctx context.Context, req *v1.RegisterApplicationRequest) (*v1.RegisterApplicationResponse, error) {
+	response, err := c.registerApplication.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
@@ -214,10 +234,16 @@ type BuildServiceHandler interface {
 	// "BUILD:". A new or changed event trigger needs definition.write.
 	// Errors: conflict if the build exists with other declarations.
 	Register(context.Context, *v1.RegisterBuildRequest) (*v1.RegisterBuildResponse, error)
+	// RegisterApplication records the functions and steps of a named application, which is not pinned; see
+	// docs/internals/applications.md. It needs the feature "applications". The caller needs definition.write, or
+	// task.work for each queue. Pruning needs definition.write.
+	// Errors: conflict if an entity type belongs to another application or program.
+	RegisterApplication(context.Context, *v1.RegisterApplicationRequest) (*v1.RegisterApplicationResponse, error)
 	// Promote sends all or a percentage of the application's new executions to a build. Errors:
 	// not_found; conflict if a queue of the build has no worker, another program serves one of its
 	// functions, or it removes a name that is in use. Unless force or skip_worker_check is set, Promote
 	// also probes the endpoint of a serverless build, and fails if the probe fails.
+	// For a named application, Promote needs take or release, and only changes the owners of names.
 	Promote(context.Context, *v1.PromoteBuildRequest) (*v1.PromoteBuildResponse, error)
 	// SetWaker calls the endpoint of a serverless build once, so that it registers, and then stores
 	// the endpoint. Errors: conflict if the call fails or reaches another build; not_found.
@@ -232,7 +258,7 @@ type BuildServiceHandler interface {
 	// ExecutionService.Bulk then moves it; see BulkExecutionsRequest.drain. Errors: not_found; conflict
 	// if the target is not current.
 	Replay(context.Context, *v1.ReplayOnBuildRequest) (*v1.ReplayOnBuildResponse, error)
-	// Delete deletes a build. Errors: not_found; conflict if the build is in use.
+	// Delete deletes a build or a named application. Errors: not_found; conflict if it is in use.
 	Delete(context.Context, *v1.DeleteBuildRequest) (*v1.DeleteBuildResponse, error)
 }
 
@@ -247,6 +273,13 @@ func NewBuildServiceHandler(svc BuildServiceHandler, opts ...connect.HandlerOpti
 		BuildServiceRegisterProcedure,
 		svc.Register,
 		connect.WithSchema(buildServiceMethods.ByName("Register")),
+		connect.WithIdempotency(connect.IdempotencyIdempotent),
+		connect.WithHandlerOptions(opts...),
+	)
+	buildServiceRegisterApplicationHandler := connect.NewUnaryHandlerSimple(
+		BuildServiceRegisterApplicationProcedure,
+		svc.RegisterApplication,
+		connect.WithSchema(buildServiceMethods.ByName("RegisterApplication")),
 		connect.WithIdempotency(connect.IdempotencyIdempotent),
 		connect.WithHandlerOptions(opts...),
 	)
@@ -300,6 +333,8 @@ func NewBuildServiceHandler(svc BuildServiceHandler, opts ...connect.HandlerOpti
 		switch r.URL.Path {
 		case BuildServiceRegisterProcedure:
 			buildServiceRegisterHandler.ServeHTTP(w, r)
+		case BuildServiceRegisterApplicationProcedure:
+			buildServiceRegisterApplicationHandler.ServeHTTP(w, r)
 		case BuildServicePromoteProcedure:
 			buildServicePromoteHandler.ServeHTTP(w, r)
 		case BuildServiceSetWakerProcedure:
@@ -325,6 +360,10 @@ type UnimplementedBuildServiceHandler struct{}
 
 func (UnimplementedBuildServiceHandler) Register(context.Context, *v1.RegisterBuildRequest) (*v1.RegisterBuildResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.BuildService.Register is not implemented"))
+}
+
+func (UnimplementedBuildServiceHandler) RegisterApplication(context.Context, *v1.RegisterApplicationRequest) (*v1.RegisterApplicationResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.BuildService.RegisterApplication is not implemented"))
 }
 
 func (UnimplementedBuildServiceHandler) Promote(context.Context, *v1.PromoteBuildRequest) (*v1.PromoteBuildResponse, error) {

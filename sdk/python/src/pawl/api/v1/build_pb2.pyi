@@ -117,6 +117,54 @@ class RegisterBuildResponse(_message.Message):
     position: str
     def __init__(self, status: _Optional[_Union[Build.Status, str]] = ..., warnings: _Optional[_Iterable[str]] = ..., position: _Optional[str] = ...) -> None: ...
 
+class RegisterApplicationRequest(_message.Message):
+    __slots__ = ("name", "functions", "steps", "shared_steps", "prune")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    FUNCTIONS_FIELD_NUMBER: _ClassVar[int]
+    STEPS_FIELD_NUMBER: _ClassVar[int]
+    SHARED_STEPS_FIELD_NUMBER: _ClassVar[int]
+    PRUNE_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    functions: _containers.RepeatedCompositeFieldContainer[_function_pb2.RegisterFunctionRequest]
+    steps: _containers.RepeatedScalarFieldContainer[str]
+    shared_steps: _containers.RepeatedScalarFieldContainer[str]
+    prune: bool
+    def __init__(self, name: _Optional[str] = ..., functions: _Optional[_Iterable[_Union[_function_pb2.RegisterFunctionRequest, _Mapping]]] = ..., steps: _Optional[_Iterable[str]] = ..., shared_steps: _Optional[_Iterable[str]] = ..., prune: bool = ...) -> None: ...
+
+class RegisterApplicationResponse(_message.Message):
+    __slots__ = ("warnings", "removed", "position")
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
+    REMOVED_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    warnings: _containers.RepeatedScalarFieldContainer[str]
+    removed: _containers.RepeatedScalarFieldContainer[str]
+    position: str
+    def __init__(self, warnings: _Optional[_Iterable[str]] = ..., removed: _Optional[_Iterable[str]] = ..., position: _Optional[str] = ...) -> None: ...
+
+class NamedApplication(_message.Message):
+    __slots__ = ("name", "workers", "names")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    WORKERS_FIELD_NUMBER: _ClassVar[int]
+    NAMES_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    workers: _containers.RepeatedScalarFieldContainer[str]
+    names: _containers.RepeatedCompositeFieldContainer[DeclaredName]
+    def __init__(self, name: _Optional[str] = ..., workers: _Optional[_Iterable[str]] = ..., names: _Optional[_Iterable[_Union[DeclaredName, _Mapping]]] = ...) -> None: ...
+
+class DeclaredName(_message.Message):
+    __slots__ = ("kind", "name", "owner", "shared", "served")
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    OWNER_FIELD_NUMBER: _ClassVar[int]
+    SHARED_FIELD_NUMBER: _ClassVar[int]
+    SERVED_FIELD_NUMBER: _ClassVar[int]
+    kind: str
+    name: str
+    owner: str
+    shared: bool
+    served: bool
+    def __init__(self, kind: _Optional[str] = ..., name: _Optional[str] = ..., owner: _Optional[str] = ..., shared: bool = ..., served: bool = ...) -> None: ...
+
 class PromoteBuildRequest(_message.Message):
     __slots__ = ("name", "percent", "force", "take", "request_id", "dry_run", "skip_worker_check", "release")
     NAME_FIELD_NUMBER: _ClassVar[int]
@@ -158,14 +206,16 @@ class ListBuildsRequest(_message.Message):
     def __init__(self, application: _Optional[str] = ..., read: _Optional[_Union[_common_pb2.Read, _Mapping]] = ...) -> None: ...
 
 class ListBuildsResponse(_message.Message):
-    __slots__ = ("builds", "unreached", "position")
+    __slots__ = ("builds", "unreached", "position", "applications")
     BUILDS_FIELD_NUMBER: _ClassVar[int]
     UNREACHED_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
+    APPLICATIONS_FIELD_NUMBER: _ClassVar[int]
     builds: _containers.RepeatedCompositeFieldContainer[Build]
     unreached: _containers.RepeatedScalarFieldContainer[str]
     position: str
-    def __init__(self, builds: _Optional[_Iterable[_Union[Build, _Mapping]]] = ..., unreached: _Optional[_Iterable[str]] = ..., position: _Optional[str] = ...) -> None: ...
+    applications: _containers.RepeatedCompositeFieldContainer[NamedApplication]
+    def __init__(self, builds: _Optional[_Iterable[_Union[Build, _Mapping]]] = ..., unreached: _Optional[_Iterable[str]] = ..., position: _Optional[str] = ..., applications: _Optional[_Iterable[_Union[NamedApplication, _Mapping]]] = ...) -> None: ...
 
 class GetBuildRequest(_message.Message):
     __slots__ = ("name", "read")

@@ -54,7 +54,7 @@ FUNCTION_RULES_V0_4: FunctionRules
 FUNCTION_RULES_V0_6: FunctionRules
 
 class RegisterFunctionRequest(_message.Message):
-    __slots__ = ("name", "version", "protocol", "triggers", "requests", "entity", "tool", "strict", "domain", "forward_only", "settings", "input_fields", "state_fields", "state_version", "fields")
+    __slots__ = ("name", "version", "protocol", "triggers", "requests", "entity", "tool", "strict", "domain", "forward_only", "settings", "input_fields", "state_fields", "state_version", "fields", "application")
     NAME_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     PROTOCOL_FIELD_NUMBER: _ClassVar[int]
@@ -70,6 +70,7 @@ class RegisterFunctionRequest(_message.Message):
     STATE_FIELDS_FIELD_NUMBER: _ClassVar[int]
     STATE_VERSION_FIELD_NUMBER: _ClassVar[int]
     FIELDS_FIELD_NUMBER: _ClassVar[int]
+    APPLICATION_FIELD_NUMBER: _ClassVar[int]
     name: str
     version: int
     protocol: int
@@ -85,7 +86,8 @@ class RegisterFunctionRequest(_message.Message):
     state_fields: str
     state_version: int
     fields: PayloadFields
-    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., protocol: _Optional[int] = ..., triggers: _Optional[_Union[TriggerList, _Mapping]] = ..., requests: _Optional[_Iterable[_Union[RequestDeclaration, _Mapping]]] = ..., entity: _Optional[str] = ..., tool: _Optional[_Union[ToolDeclaration, _Mapping]] = ..., strict: bool = ..., domain: _Optional[str] = ..., forward_only: bool = ..., settings: _Optional[_Union[FunctionSettings, _Mapping]] = ..., input_fields: _Optional[str] = ..., state_fields: _Optional[str] = ..., state_version: _Optional[int] = ..., fields: _Optional[_Union[PayloadFields, _Mapping]] = ...) -> None: ...
+    application: str
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., protocol: _Optional[int] = ..., triggers: _Optional[_Union[TriggerList, _Mapping]] = ..., requests: _Optional[_Iterable[_Union[RequestDeclaration, _Mapping]]] = ..., entity: _Optional[str] = ..., tool: _Optional[_Union[ToolDeclaration, _Mapping]] = ..., strict: bool = ..., domain: _Optional[str] = ..., forward_only: bool = ..., settings: _Optional[_Union[FunctionSettings, _Mapping]] = ..., input_fields: _Optional[str] = ..., state_fields: _Optional[str] = ..., state_version: _Optional[int] = ..., fields: _Optional[_Union[PayloadFields, _Mapping]] = ..., application: _Optional[str] = ...) -> None: ...
 
 class PayloadFields(_message.Message):
     __slots__ = ("input", "result")
@@ -216,17 +218,19 @@ class Declaration(_message.Message):
     def __init__(self, name: _Optional[str] = ..., state: _Optional[_Union[Declaration.State, str]] = ..., warning: _Optional[str] = ...) -> None: ...
 
 class RegisterStepsRequest(_message.Message):
-    __slots__ = ("steps", "domain", "program")
+    __slots__ = ("steps", "domain", "program", "application")
     STEPS_FIELD_NUMBER: _ClassVar[int]
     DOMAIN_FIELD_NUMBER: _ClassVar[int]
     PROGRAM_FIELD_NUMBER: _ClassVar[int]
+    APPLICATION_FIELD_NUMBER: _ClassVar[int]
     steps: _containers.RepeatedCompositeFieldContainer[StepDefaults]
     domain: str
     program: str
-    def __init__(self, steps: _Optional[_Iterable[_Union[StepDefaults, _Mapping]]] = ..., domain: _Optional[str] = ..., program: _Optional[str] = ...) -> None: ...
+    application: str
+    def __init__(self, steps: _Optional[_Iterable[_Union[StepDefaults, _Mapping]]] = ..., domain: _Optional[str] = ..., program: _Optional[str] = ..., application: _Optional[str] = ...) -> None: ...
 
 class StepDefaults(_message.Message):
-    __slots__ = ("name", "retries", "retry_delay_seconds", "max_retry_delay_seconds", "backoff", "timeout_seconds", "total_timeout_seconds", "progress_timeout_seconds", "park", "fields")
+    __slots__ = ("name", "retries", "retry_delay_seconds", "max_retry_delay_seconds", "backoff", "timeout_seconds", "total_timeout_seconds", "progress_timeout_seconds", "park", "fields", "compensation", "also_remote")
     class Backoff(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         BACKOFF_UNSPECIFIED: _ClassVar[StepDefaults.Backoff]
@@ -247,6 +251,8 @@ class StepDefaults(_message.Message):
     PROGRESS_TIMEOUT_SECONDS_FIELD_NUMBER: _ClassVar[int]
     PARK_FIELD_NUMBER: _ClassVar[int]
     FIELDS_FIELD_NUMBER: _ClassVar[int]
+    COMPENSATION_FIELD_NUMBER: _ClassVar[int]
+    ALSO_REMOTE_FIELD_NUMBER: _ClassVar[int]
     name: str
     retries: int
     retry_delay_seconds: int
@@ -257,7 +263,9 @@ class StepDefaults(_message.Message):
     progress_timeout_seconds: int
     park: bool
     fields: PayloadFields
-    def __init__(self, name: _Optional[str] = ..., retries: _Optional[int] = ..., retry_delay_seconds: _Optional[int] = ..., max_retry_delay_seconds: _Optional[int] = ..., backoff: _Optional[_Union[StepDefaults.Backoff, str]] = ..., timeout_seconds: _Optional[int] = ..., total_timeout_seconds: _Optional[int] = ..., progress_timeout_seconds: _Optional[int] = ..., park: bool = ..., fields: _Optional[_Union[PayloadFields, _Mapping]] = ...) -> None: ...
+    compensation: str
+    also_remote: bool
+    def __init__(self, name: _Optional[str] = ..., retries: _Optional[int] = ..., retry_delay_seconds: _Optional[int] = ..., max_retry_delay_seconds: _Optional[int] = ..., backoff: _Optional[_Union[StepDefaults.Backoff, str]] = ..., timeout_seconds: _Optional[int] = ..., total_timeout_seconds: _Optional[int] = ..., progress_timeout_seconds: _Optional[int] = ..., park: bool = ..., fields: _Optional[_Union[PayloadFields, _Mapping]] = ..., compensation: _Optional[str] = ..., also_remote: bool = ...) -> None: ...
 
 class RegisterStepsResponse(_message.Message):
     __slots__ = ("declarations", "position")
@@ -689,20 +697,22 @@ class AdvanceResult(_message.Message):
     def __init__(self, entries: _Optional[int] = ..., released: bool = ..., calls: _Optional[_Iterable[_Union[CallReceipt, _Mapping]]] = ...) -> None: ...
 
 class CallReceipt(_message.Message):
-    __slots__ = ("id", "task_id", "lease", "response_millis", "idempotency_key", "traceparent")
+    __slots__ = ("id", "task_id", "lease", "response_millis", "idempotency_key", "traceparent", "warning")
     ID_FIELD_NUMBER: _ClassVar[int]
     TASK_ID_FIELD_NUMBER: _ClassVar[int]
     LEASE_FIELD_NUMBER: _ClassVar[int]
     RESPONSE_MILLIS_FIELD_NUMBER: _ClassVar[int]
     IDEMPOTENCY_KEY_FIELD_NUMBER: _ClassVar[int]
     TRACEPARENT_FIELD_NUMBER: _ClassVar[int]
+    WARNING_FIELD_NUMBER: _ClassVar[int]
     id: int
     task_id: str
     lease: int
     response_millis: int
     idempotency_key: str
     traceparent: str
-    def __init__(self, id: _Optional[int] = ..., task_id: _Optional[str] = ..., lease: _Optional[int] = ..., response_millis: _Optional[int] = ..., idempotency_key: _Optional[str] = ..., traceparent: _Optional[str] = ...) -> None: ...
+    warning: str
+    def __init__(self, id: _Optional[int] = ..., task_id: _Optional[str] = ..., lease: _Optional[int] = ..., response_millis: _Optional[int] = ..., idempotency_key: _Optional[str] = ..., traceparent: _Optional[str] = ..., warning: _Optional[str] = ...) -> None: ...
 
 class ReadReport(_message.Message):
     __slots__ = ("above_entry", "protocol", "function_lease", "ordered_inbox", "inputs")

@@ -28,7 +28,7 @@ from pawl.api.v1 import function_pb2 as pawl_dot_api_dot_v1_dot_function__pb2
 from pawl.api.v1 import task_pb2 as pawl_dot_api_dot_v1_dot_task__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x18pawl/api/v1/worker.proto\x12\x0bpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x1apawl/api/v1/function.proto\x1a\x16pawl/api/v1/task.proto\"%\n\x12ListWorkersRequest\x12\x0f\n\x07\x63lashes\x18< \x01(\x08\"\xa5\x01\n\x13ListWorkersResponse\x12$\n\x07workers\x18\x01 \x03(\x0b\x32\x13.pawl.api.v1.Worker\x12\x11\n\tunreached\x18\x02 \x03(\t\x12\'\n\x07\x63lashes\x18< \x03(\x0b\x32\x16.pawl.api.v1.StepClash\x12,\n\tconflicts\x18= \x03(\x0b\x32\x19.pawl.api.v1.NameConflict\"W\n\x0cNameConflict\x12\x0c\n\x04kind\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\r\n\x05owner\x18\x03 \x01(\t\x12\r\n\x05other\x18\x04 \x01(\t\x12\r\n\x05\x62uild\x18\x05 \x01(\t\"\x8b\x01\n\tStepClash\x12\r\n\x05queue\x18\x01 \x01(\t\x12\x0f\n\x07workers\x18\x02 \x03(\t\x12\x13\n\x0bstep_worker\x18\x03 \x01(\t\x12\x1a\n\x12unrestricted_tasks\x18\x04 \x01(\x08\x12\x13\n\x0bin_workflow\x18\x05 \x01(\x08\x12\x18\n\x10\x64\x65\x66\x61ults_in_code\x18\x06 \x01(\x08\"\x8c\x02\n\x06Worker\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0c\n\x04node\x18\x02 \x01(\t\x12\x0e\n\x06queues\x18\x03 \x03(\t\x12\r\n\x05polls\x18\x04 \x01(\x08\x12\x0c\n\x04\x66ree\x18\x05 \x01(\x05\x12\x0e\n\x06leased\x18\x06 \x01(\x05\x12\x0c\n\x04rate\x18\x07 \x01(\x01\x12(\n\x04seen\x18\x08 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x16\n\x0e\x62locked_millis\x18\t \x01(\x03\x12\x16\n\x0e\x62locked_queues\x18\n \x03(\t\x12\x0f\n\x07overdue\x18\x0b \x01(\x05\x12\x14\n\x0c\x62usiest_step\x18\x0c \x01(\t\x12\x1a\n\x12\x62usiest_step_slots\x18\r \x01(\x05\"\x91\x01\n\x0bWorkRequest\x12!\n\x05hello\x18\x01 \x01(\x0b\x32\x12.pawl.api.v1.Hello\x12\x0e\n\x06\x63redit\x18\x02 \x01(\x05\x12$\n\x07reports\x18\x03 \x03(\x0b\x32\x13.pawl.api.v1.Report\x12)\n\theartbeat\x18\x04 \x01(\x0b\x32\x16.pawl.api.v1.Heartbeat\"]\n\tHeartbeat\x12\x10\n\x08received\x18\x01 \x01(\x04\x12\x0e\n\x06leases\x18\x02 \x03(\x04\x12\x16\n\x0e\x62locked_millis\x18\x03 \x01(\x03\x12\x16\n\x0e\x62locked_queues\x18\x04 \x03(\t\"\xae\x02\n\x05Hello\x12\x0e\n\x06worker\x18\x01 \x01(\t\x12\x0e\n\x06queues\x18\x02 \x03(\t\x12$\n\x04held\x18\x03 \x03(\x0b\x32\x16.pawl.api.v1.HeldLease\x12\x15\n\rreturn_others\x18\x04 \x01(\x08\x12\x0e\n\x06stream\x18\x05 \x01(\x04\x12\x14\n\x0clease_millis\x18\x06 \x01(\x03\x12\x17\n\x0flease_overrides\x18\x07 \x01(\x08\x12\x19\n\x11\x66unction_protocol\x18\x08 \x01(\r\x12\x18\n\x10heartbeat_millis\x18\t \x01(\x03\x12%\n\x05local\x18\n \x03(\x0b\x32\x16.pawl.api.v1.HeldLease\x12\x14\n\x0cshared_steps\x18< \x03(\t\x12\x17\n\x0fother_functions\x18= \x03(\t\"R\n\tHeldLease\x12\x0c\n\x04\x63\x61ll\x18\x01 \x01(\x04\x12\x0f\n\x07task_id\x18\x02 \x01(\t\x12\r\n\x05lease\x18\x03 \x01(\x04\x12\x17\n\x0fresponse_millis\x18\x04 \x01(\x03\"\xfb\x02\n\x06Report\x12\x0c\n\x04\x63\x61ll\x18\x01 \x01(\x04\x12\x0f\n\x07task_id\x18\x02 \x01(\t\x12\r\n\x05lease\x18\x03 \x01(\x04\x12/\n\x08\x63omplete\x18\x04 \x01(\x0b\x32\x1b.pawl.api.v1.CompleteReportH\x00\x12\'\n\x04\x66\x61il\x18\x05 \x01(\x0b\x32\x17.pawl.api.v1.FailReportH\x00\x12/\n\x08progress\x18\x06 \x01(\x0b\x32\x1b.pawl.api.v1.ProgressReportH\x00\x12+\n\x06\x65xtend\x18\x07 \x01(\x0b\x32\x19.pawl.api.v1.ExtendReportH\x00\x12+\n\x06return\x18\x08 \x01(\x0b\x32\x19.pawl.api.v1.ReturnReportH\x00\x12-\n\x07\x61\x64vance\x18\t \x01(\x0b\x32\x1a.pawl.api.v1.AdvanceReportH\x00\x12\'\n\x04read\x18\n \x01(\x0b\x32\x17.pawl.api.v1.ReadReportH\x00\x42\x06\n\x04what\" \n\x0e\x43ompleteReport\x12\x0e\n\x06output\x18\x01 \x01(\t\"\xaa\x01\n\nFailReport\x12\x0e\n\x06reason\x18\x01 \x01(\t\x12\x10\n\x08terminal\x18\x02 \x01(\x08\x12\x0e\n\x06output\x18\x03 \x01(\t\x12\x1a\n\x12retry_after_millis\x18\x04 \x01(\x03\x12\x15\n\rcode_mismatch\x18\x05 \x01(\x08\x12\x17\n\x0funusable_result\x18\x06 \x01(\x08\x12\x0c\n\x04park\x18\x07 \x01(\x08\x12\x10\n\x08outdated\x18\x08 \x01(\x08\":\n\x0eProgressReport\x12\x0e\n\x06output\x18\x01 \x01(\t\x12\x18\n\x10\x63\x61llback_seconds\x18\x02 \x01(\x05\"\x0e\n\x0c\x45xtendReport\"\x0e\n\x0cReturnReport\"\xec\x01\n\x0cWorkResponse\x12&\n\x05tasks\x18\x01 \x03(\x0b\x32\x17.pawl.api.v1.LeasedTask\x12*\n\x07results\x18\x02 \x03(\x0b\x32\x19.pawl.api.v1.ReportResult\x12.\n\x0cgo_elsewhere\x18\x03 \x01(\x0b\x32\x18.pawl.api.v1.GoElsewhere\x12&\n\x08journals\x18\x04 \x03(\x0b\x32\x14.pawl.api.v1.Journal\x12\x18\n\x10journals_dropped\x18\x05 \x01(\x08\x12\x16\n\x0eskipped_millis\x18\x06 \x01(\x03\"\xd6\x01\n\x0cReportResult\x12\x0c\n\x04\x63\x61ll\x18\x01 \x01(\x04\x12\x10\n\x08position\x18\x02 \x01(\t\x12\'\n\x05\x65rror\x18\x03 \x01(\x0b\x32\x18.pawl.api.v1.ErrorDetail\x12+\n\x07\x61\x64vance\x18\x04 \x01(\x0b\x32\x1a.pawl.api.v1.AdvanceResult\x12%\n\x07journal\x18\x05 \x01(\x0b\x32\x14.pawl.api.v1.Journal\x12\x18\n\x10\x63\x61ncel_requested\x18\x06 \x01(\x08\x12\x0f\n\x07\x64ropped\x18\x07 \x01(\x08\x32\xa0\x01\n\rWorkerService\x12?\n\x04Work\x12\x18.pawl.api.v1.WorkRequest\x1a\x19.pawl.api.v1.WorkResponse(\x01\x30\x01\x12N\n\x04List\x12\x1f.pawl.api.v1.ListWorkersRequest\x1a .pawl.api.v1.ListWorkersResponse\"\x03\x90\x02\x01\x42\x34Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x18pawl/api/v1/worker.proto\x12\x0bpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x1apawl/api/v1/function.proto\x1a\x16pawl/api/v1/task.proto\"%\n\x12ListWorkersRequest\x12\x0f\n\x07\x63lashes\x18< \x01(\x08\"\xd1\x01\n\x13ListWorkersResponse\x12$\n\x07workers\x18\x01 \x03(\x0b\x32\x13.pawl.api.v1.Worker\x12\x11\n\tunreached\x18\x02 \x03(\t\x12\'\n\x07\x63lashes\x18< \x03(\x0b\x32\x16.pawl.api.v1.StepClash\x12,\n\tconflicts\x18= \x03(\x0b\x32\x19.pawl.api.v1.NameConflict\x12*\n\x06\x61\x64vice\x18> \x03(\x0b\x32\x1a.pawl.api.v1.ServiceAdvice\"0\n\rServiceAdvice\x12\x0f\n\x07problem\x18\x01 \x01(\t\x12\x0e\n\x06remedy\x18\x02 \x01(\t\"W\n\x0cNameConflict\x12\x0c\n\x04kind\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\r\n\x05owner\x18\x03 \x01(\t\x12\r\n\x05other\x18\x04 \x01(\t\x12\r\n\x05\x62uild\x18\x05 \x01(\t\"\x8b\x01\n\tStepClash\x12\r\n\x05queue\x18\x01 \x01(\t\x12\x0f\n\x07workers\x18\x02 \x03(\t\x12\x13\n\x0bstep_worker\x18\x03 \x01(\t\x12\x1a\n\x12unrestricted_tasks\x18\x04 \x01(\x08\x12\x13\n\x0bin_workflow\x18\x05 \x01(\x08\x12\x18\n\x10\x64\x65\x66\x61ults_in_code\x18\x06 \x01(\x08\"\xa1\x02\n\x06Worker\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0c\n\x04node\x18\x02 \x01(\t\x12\x0e\n\x06queues\x18\x03 \x03(\t\x12\r\n\x05polls\x18\x04 \x01(\x08\x12\x0c\n\x04\x66ree\x18\x05 \x01(\x05\x12\x0e\n\x06leased\x18\x06 \x01(\x05\x12\x0c\n\x04rate\x18\x07 \x01(\x01\x12(\n\x04seen\x18\x08 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x16\n\x0e\x62locked_millis\x18\t \x01(\x03\x12\x16\n\x0e\x62locked_queues\x18\n \x03(\t\x12\x0f\n\x07overdue\x18\x0b \x01(\x05\x12\x14\n\x0c\x62usiest_step\x18\x0c \x01(\t\x12\x1a\n\x12\x62usiest_step_slots\x18\r \x01(\x05\x12\x13\n\x0b\x61pplication\x18> \x01(\t\"\x91\x01\n\x0bWorkRequest\x12!\n\x05hello\x18\x01 \x01(\x0b\x32\x12.pawl.api.v1.Hello\x12\x0e\n\x06\x63redit\x18\x02 \x01(\x05\x12$\n\x07reports\x18\x03 \x03(\x0b\x32\x13.pawl.api.v1.Report\x12)\n\theartbeat\x18\x04 \x01(\x0b\x32\x16.pawl.api.v1.Heartbeat\"]\n\tHeartbeat\x12\x10\n\x08received\x18\x01 \x01(\x04\x12\x0e\n\x06leases\x18\x02 \x03(\x04\x12\x16\n\x0e\x62locked_millis\x18\x03 \x01(\x03\x12\x16\n\x0e\x62locked_queues\x18\x04 \x03(\t\"\xc3\x02\n\x05Hello\x12\x0e\n\x06worker\x18\x01 \x01(\t\x12\x0e\n\x06queues\x18\x02 \x03(\t\x12$\n\x04held\x18\x03 \x03(\x0b\x32\x16.pawl.api.v1.HeldLease\x12\x15\n\rreturn_others\x18\x04 \x01(\x08\x12\x0e\n\x06stream\x18\x05 \x01(\x04\x12\x14\n\x0clease_millis\x18\x06 \x01(\x03\x12\x17\n\x0flease_overrides\x18\x07 \x01(\x08\x12\x19\n\x11\x66unction_protocol\x18\x08 \x01(\r\x12\x18\n\x10heartbeat_millis\x18\t \x01(\x03\x12%\n\x05local\x18\n \x03(\x0b\x32\x16.pawl.api.v1.HeldLease\x12\x14\n\x0cshared_steps\x18< \x03(\t\x12\x17\n\x0fother_functions\x18= \x03(\t\x12\x13\n\x0b\x61pplication\x18> \x01(\t\"R\n\tHeldLease\x12\x0c\n\x04\x63\x61ll\x18\x01 \x01(\x04\x12\x0f\n\x07task_id\x18\x02 \x01(\t\x12\r\n\x05lease\x18\x03 \x01(\x04\x12\x17\n\x0fresponse_millis\x18\x04 \x01(\x03\"\xfb\x02\n\x06Report\x12\x0c\n\x04\x63\x61ll\x18\x01 \x01(\x04\x12\x0f\n\x07task_id\x18\x02 \x01(\t\x12\r\n\x05lease\x18\x03 \x01(\x04\x12/\n\x08\x63omplete\x18\x04 \x01(\x0b\x32\x1b.pawl.api.v1.CompleteReportH\x00\x12\'\n\x04\x66\x61il\x18\x05 \x01(\x0b\x32\x17.pawl.api.v1.FailReportH\x00\x12/\n\x08progress\x18\x06 \x01(\x0b\x32\x1b.pawl.api.v1.ProgressReportH\x00\x12+\n\x06\x65xtend\x18\x07 \x01(\x0b\x32\x19.pawl.api.v1.ExtendReportH\x00\x12+\n\x06return\x18\x08 \x01(\x0b\x32\x19.pawl.api.v1.ReturnReportH\x00\x12-\n\x07\x61\x64vance\x18\t \x01(\x0b\x32\x1a.pawl.api.v1.AdvanceReportH\x00\x12\'\n\x04read\x18\n \x01(\x0b\x32\x17.pawl.api.v1.ReadReportH\x00\x42\x06\n\x04what\" \n\x0e\x43ompleteReport\x12\x0e\n\x06output\x18\x01 \x01(\t\"\xaa\x01\n\nFailReport\x12\x0e\n\x06reason\x18\x01 \x01(\t\x12\x10\n\x08terminal\x18\x02 \x01(\x08\x12\x0e\n\x06output\x18\x03 \x01(\t\x12\x1a\n\x12retry_after_millis\x18\x04 \x01(\x03\x12\x15\n\rcode_mismatch\x18\x05 \x01(\x08\x12\x17\n\x0funusable_result\x18\x06 \x01(\x08\x12\x0c\n\x04park\x18\x07 \x01(\x08\x12\x10\n\x08outdated\x18\x08 \x01(\x08\":\n\x0eProgressReport\x12\x0e\n\x06output\x18\x01 \x01(\t\x12\x18\n\x10\x63\x61llback_seconds\x18\x02 \x01(\x05\"\x0e\n\x0c\x45xtendReport\"\x0e\n\x0cReturnReport\"\xec\x01\n\x0cWorkResponse\x12&\n\x05tasks\x18\x01 \x03(\x0b\x32\x17.pawl.api.v1.LeasedTask\x12*\n\x07results\x18\x02 \x03(\x0b\x32\x19.pawl.api.v1.ReportResult\x12.\n\x0cgo_elsewhere\x18\x03 \x01(\x0b\x32\x18.pawl.api.v1.GoElsewhere\x12&\n\x08journals\x18\x04 \x03(\x0b\x32\x14.pawl.api.v1.Journal\x12\x18\n\x10journals_dropped\x18\x05 \x01(\x08\x12\x16\n\x0eskipped_millis\x18\x06 \x01(\x03\"\xd6\x01\n\x0cReportResult\x12\x0c\n\x04\x63\x61ll\x18\x01 \x01(\x04\x12\x10\n\x08position\x18\x02 \x01(\t\x12\'\n\x05\x65rror\x18\x03 \x01(\x0b\x32\x18.pawl.api.v1.ErrorDetail\x12+\n\x07\x61\x64vance\x18\x04 \x01(\x0b\x32\x1a.pawl.api.v1.AdvanceResult\x12%\n\x07journal\x18\x05 \x01(\x0b\x32\x14.pawl.api.v1.Journal\x12\x18\n\x10\x63\x61ncel_requested\x18\x06 \x01(\x08\x12\x0f\n\x07\x64ropped\x18\x07 \x01(\x08\x32\xa0\x01\n\rWorkerService\x12?\n\x04Work\x12\x18.pawl.api.v1.WorkRequest\x1a\x19.pawl.api.v1.WorkResponse(\x01\x30\x01\x12N\n\x04List\x12\x1f.pawl.api.v1.ListWorkersRequest\x1a .pawl.api.v1.ListWorkersResponse\"\x03\x90\x02\x01\x42\x34Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -41,37 +41,39 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_LISTWORKERSREQUEST']._serialized_start=152
   _globals['_LISTWORKERSREQUEST']._serialized_end=189
   _globals['_LISTWORKERSRESPONSE']._serialized_start=192
-  _globals['_LISTWORKERSRESPONSE']._serialized_end=357
-  _globals['_NAMECONFLICT']._serialized_start=359
-  _globals['_NAMECONFLICT']._serialized_end=446
-  _globals['_STEPCLASH']._serialized_start=449
-  _globals['_STEPCLASH']._serialized_end=588
-  _globals['_WORKER']._serialized_start=591
-  _globals['_WORKER']._serialized_end=859
-  _globals['_WORKREQUEST']._serialized_start=862
-  _globals['_WORKREQUEST']._serialized_end=1007
-  _globals['_HEARTBEAT']._serialized_start=1009
-  _globals['_HEARTBEAT']._serialized_end=1102
-  _globals['_HELLO']._serialized_start=1105
-  _globals['_HELLO']._serialized_end=1407
-  _globals['_HELDLEASE']._serialized_start=1409
-  _globals['_HELDLEASE']._serialized_end=1491
-  _globals['_REPORT']._serialized_start=1494
-  _globals['_REPORT']._serialized_end=1873
-  _globals['_COMPLETEREPORT']._serialized_start=1875
-  _globals['_COMPLETEREPORT']._serialized_end=1907
-  _globals['_FAILREPORT']._serialized_start=1910
-  _globals['_FAILREPORT']._serialized_end=2080
-  _globals['_PROGRESSREPORT']._serialized_start=2082
-  _globals['_PROGRESSREPORT']._serialized_end=2140
-  _globals['_EXTENDREPORT']._serialized_start=2142
-  _globals['_EXTENDREPORT']._serialized_end=2156
-  _globals['_RETURNREPORT']._serialized_start=2158
-  _globals['_RETURNREPORT']._serialized_end=2172
-  _globals['_WORKRESPONSE']._serialized_start=2175
-  _globals['_WORKRESPONSE']._serialized_end=2411
-  _globals['_REPORTRESULT']._serialized_start=2414
-  _globals['_REPORTRESULT']._serialized_end=2628
-  _globals['_WORKERSERVICE']._serialized_start=2631
-  _globals['_WORKERSERVICE']._serialized_end=2791
+  _globals['_LISTWORKERSRESPONSE']._serialized_end=401
+  _globals['_SERVICEADVICE']._serialized_start=403
+  _globals['_SERVICEADVICE']._serialized_end=451
+  _globals['_NAMECONFLICT']._serialized_start=453
+  _globals['_NAMECONFLICT']._serialized_end=540
+  _globals['_STEPCLASH']._serialized_start=543
+  _globals['_STEPCLASH']._serialized_end=682
+  _globals['_WORKER']._serialized_start=685
+  _globals['_WORKER']._serialized_end=974
+  _globals['_WORKREQUEST']._serialized_start=977
+  _globals['_WORKREQUEST']._serialized_end=1122
+  _globals['_HEARTBEAT']._serialized_start=1124
+  _globals['_HEARTBEAT']._serialized_end=1217
+  _globals['_HELLO']._serialized_start=1220
+  _globals['_HELLO']._serialized_end=1543
+  _globals['_HELDLEASE']._serialized_start=1545
+  _globals['_HELDLEASE']._serialized_end=1627
+  _globals['_REPORT']._serialized_start=1630
+  _globals['_REPORT']._serialized_end=2009
+  _globals['_COMPLETEREPORT']._serialized_start=2011
+  _globals['_COMPLETEREPORT']._serialized_end=2043
+  _globals['_FAILREPORT']._serialized_start=2046
+  _globals['_FAILREPORT']._serialized_end=2216
+  _globals['_PROGRESSREPORT']._serialized_start=2218
+  _globals['_PROGRESSREPORT']._serialized_end=2276
+  _globals['_EXTENDREPORT']._serialized_start=2278
+  _globals['_EXTENDREPORT']._serialized_end=2292
+  _globals['_RETURNREPORT']._serialized_start=2294
+  _globals['_RETURNREPORT']._serialized_end=2308
+  _globals['_WORKRESPONSE']._serialized_start=2311
+  _globals['_WORKRESPONSE']._serialized_end=2547
+  _globals['_REPORTRESULT']._serialized_start=2550
+  _globals['_REPORTRESULT']._serialized_end=2764
+  _globals['_WORKERSERVICE']._serialized_start=2767
+  _globals['_WORKERSERVICE']._serialized_end=2927
 # @@protoc_insertion_point(module_scope)

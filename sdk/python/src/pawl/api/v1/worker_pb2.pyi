@@ -16,16 +16,26 @@ class ListWorkersRequest(_message.Message):
     def __init__(self, clashes: bool = ...) -> None: ...
 
 class ListWorkersResponse(_message.Message):
-    __slots__ = ("workers", "unreached", "clashes", "conflicts")
+    __slots__ = ("workers", "unreached", "clashes", "conflicts", "advice")
     WORKERS_FIELD_NUMBER: _ClassVar[int]
     UNREACHED_FIELD_NUMBER: _ClassVar[int]
     CLASHES_FIELD_NUMBER: _ClassVar[int]
     CONFLICTS_FIELD_NUMBER: _ClassVar[int]
+    ADVICE_FIELD_NUMBER: _ClassVar[int]
     workers: _containers.RepeatedCompositeFieldContainer[Worker]
     unreached: _containers.RepeatedScalarFieldContainer[str]
     clashes: _containers.RepeatedCompositeFieldContainer[StepClash]
     conflicts: _containers.RepeatedCompositeFieldContainer[NameConflict]
-    def __init__(self, workers: _Optional[_Iterable[_Union[Worker, _Mapping]]] = ..., unreached: _Optional[_Iterable[str]] = ..., clashes: _Optional[_Iterable[_Union[StepClash, _Mapping]]] = ..., conflicts: _Optional[_Iterable[_Union[NameConflict, _Mapping]]] = ...) -> None: ...
+    advice: _containers.RepeatedCompositeFieldContainer[ServiceAdvice]
+    def __init__(self, workers: _Optional[_Iterable[_Union[Worker, _Mapping]]] = ..., unreached: _Optional[_Iterable[str]] = ..., clashes: _Optional[_Iterable[_Union[StepClash, _Mapping]]] = ..., conflicts: _Optional[_Iterable[_Union[NameConflict, _Mapping]]] = ..., advice: _Optional[_Iterable[_Union[ServiceAdvice, _Mapping]]] = ...) -> None: ...
+
+class ServiceAdvice(_message.Message):
+    __slots__ = ("problem", "remedy")
+    PROBLEM_FIELD_NUMBER: _ClassVar[int]
+    REMEDY_FIELD_NUMBER: _ClassVar[int]
+    problem: str
+    remedy: str
+    def __init__(self, problem: _Optional[str] = ..., remedy: _Optional[str] = ...) -> None: ...
 
 class NameConflict(_message.Message):
     __slots__ = ("kind", "name", "owner", "other", "build")
@@ -58,7 +68,7 @@ class StepClash(_message.Message):
     def __init__(self, queue: _Optional[str] = ..., workers: _Optional[_Iterable[str]] = ..., step_worker: _Optional[str] = ..., unrestricted_tasks: bool = ..., in_workflow: bool = ..., defaults_in_code: bool = ...) -> None: ...
 
 class Worker(_message.Message):
-    __slots__ = ("name", "node", "queues", "polls", "free", "leased", "rate", "seen", "blocked_millis", "blocked_queues", "overdue", "busiest_step", "busiest_step_slots")
+    __slots__ = ("name", "node", "queues", "polls", "free", "leased", "rate", "seen", "blocked_millis", "blocked_queues", "overdue", "busiest_step", "busiest_step_slots", "application")
     NAME_FIELD_NUMBER: _ClassVar[int]
     NODE_FIELD_NUMBER: _ClassVar[int]
     QUEUES_FIELD_NUMBER: _ClassVar[int]
@@ -72,6 +82,7 @@ class Worker(_message.Message):
     OVERDUE_FIELD_NUMBER: _ClassVar[int]
     BUSIEST_STEP_FIELD_NUMBER: _ClassVar[int]
     BUSIEST_STEP_SLOTS_FIELD_NUMBER: _ClassVar[int]
+    APPLICATION_FIELD_NUMBER: _ClassVar[int]
     name: str
     node: str
     queues: _containers.RepeatedScalarFieldContainer[str]
@@ -85,7 +96,8 @@ class Worker(_message.Message):
     overdue: int
     busiest_step: str
     busiest_step_slots: int
-    def __init__(self, name: _Optional[str] = ..., node: _Optional[str] = ..., queues: _Optional[_Iterable[str]] = ..., polls: bool = ..., free: _Optional[int] = ..., leased: _Optional[int] = ..., rate: _Optional[float] = ..., seen: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., blocked_millis: _Optional[int] = ..., blocked_queues: _Optional[_Iterable[str]] = ..., overdue: _Optional[int] = ..., busiest_step: _Optional[str] = ..., busiest_step_slots: _Optional[int] = ...) -> None: ...
+    application: str
+    def __init__(self, name: _Optional[str] = ..., node: _Optional[str] = ..., queues: _Optional[_Iterable[str]] = ..., polls: bool = ..., free: _Optional[int] = ..., leased: _Optional[int] = ..., rate: _Optional[float] = ..., seen: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., blocked_millis: _Optional[int] = ..., blocked_queues: _Optional[_Iterable[str]] = ..., overdue: _Optional[int] = ..., busiest_step: _Optional[str] = ..., busiest_step_slots: _Optional[int] = ..., application: _Optional[str] = ...) -> None: ...
 
 class WorkRequest(_message.Message):
     __slots__ = ("hello", "credit", "reports", "heartbeat")
@@ -112,7 +124,7 @@ class Heartbeat(_message.Message):
     def __init__(self, received: _Optional[int] = ..., leases: _Optional[_Iterable[int]] = ..., blocked_millis: _Optional[int] = ..., blocked_queues: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Hello(_message.Message):
-    __slots__ = ("worker", "queues", "held", "return_others", "stream", "lease_millis", "lease_overrides", "function_protocol", "heartbeat_millis", "local", "shared_steps", "other_functions")
+    __slots__ = ("worker", "queues", "held", "return_others", "stream", "lease_millis", "lease_overrides", "function_protocol", "heartbeat_millis", "local", "shared_steps", "other_functions", "application")
     WORKER_FIELD_NUMBER: _ClassVar[int]
     QUEUES_FIELD_NUMBER: _ClassVar[int]
     HELD_FIELD_NUMBER: _ClassVar[int]
@@ -125,6 +137,7 @@ class Hello(_message.Message):
     LOCAL_FIELD_NUMBER: _ClassVar[int]
     SHARED_STEPS_FIELD_NUMBER: _ClassVar[int]
     OTHER_FUNCTIONS_FIELD_NUMBER: _ClassVar[int]
+    APPLICATION_FIELD_NUMBER: _ClassVar[int]
     worker: str
     queues: _containers.RepeatedScalarFieldContainer[str]
     held: _containers.RepeatedCompositeFieldContainer[HeldLease]
@@ -137,7 +150,8 @@ class Hello(_message.Message):
     local: _containers.RepeatedCompositeFieldContainer[HeldLease]
     shared_steps: _containers.RepeatedScalarFieldContainer[str]
     other_functions: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, worker: _Optional[str] = ..., queues: _Optional[_Iterable[str]] = ..., held: _Optional[_Iterable[_Union[HeldLease, _Mapping]]] = ..., return_others: bool = ..., stream: _Optional[int] = ..., lease_millis: _Optional[int] = ..., lease_overrides: bool = ..., function_protocol: _Optional[int] = ..., heartbeat_millis: _Optional[int] = ..., local: _Optional[_Iterable[_Union[HeldLease, _Mapping]]] = ..., shared_steps: _Optional[_Iterable[str]] = ..., other_functions: _Optional[_Iterable[str]] = ...) -> None: ...
+    application: str
+    def __init__(self, worker: _Optional[str] = ..., queues: _Optional[_Iterable[str]] = ..., held: _Optional[_Iterable[_Union[HeldLease, _Mapping]]] = ..., return_others: bool = ..., stream: _Optional[int] = ..., lease_millis: _Optional[int] = ..., lease_overrides: bool = ..., function_protocol: _Optional[int] = ..., heartbeat_millis: _Optional[int] = ..., local: _Optional[_Iterable[_Union[HeldLease, _Mapping]]] = ..., shared_steps: _Optional[_Iterable[str]] = ..., other_functions: _Optional[_Iterable[str]] = ..., application: _Optional[str] = ...) -> None: ...
 
 class HeldLease(_message.Message):
     __slots__ = ("call", "task_id", "lease", "response_millis")
