@@ -1,7 +1,8 @@
 // Package scaffold generates the projects of "pawl new". It downloads nothing and discards no existing content.
 // A generated project never resolves Pawl's packages from a registry, because their names are not reserved.
 //
-// The templates in the subdirectories are ordinary source files, so that the linters check them.
+// The templates in the subdirectories are ordinary source files, so that the linters check them. In each of them,
+// {{application}} is replaced with the name of the application.
 package scaffold
 
 import (
@@ -27,6 +28,9 @@ var optionalFiles = []string{".gitignore", "README.md"}
 // Project is a generated project that has not been written yet.
 type Project struct {
 	Language
+	// Application is the name of the application, which is derived from the name of the project's directory.
+	Application string
+
 	dir   string
 	files map[string][]byte
 }
@@ -43,8 +47,12 @@ func Plan(language, dir, clone string) (*Project, error) {
 	case clone != "" && language != "go":
 		return nil, errors.New("sdk: applies only to Go; install the other SDKs with pip or npm")
 	}
-	p := &Project{Language: l, dir: dir, files: map[string][]byte{}}
-	err := p.addTemplates()
+	path, err := filepath.Abs(dir)
+	if err != nil {
+		return nil, err
+	}
+	p := &Project{Language: l, Application: applicationName(filepath.Base(path)), dir: dir, files: map[string][]byte{}}
+	err = p.addTemplates()
 	if err == nil && language == "go" {
 		err = p.addGoModule(clone)
 	}
@@ -77,12 +85,14 @@ func (p *Project) addTemplates() error {
 	}
 	for _, entry := range entries {
 		name := strings.Replace(entry.Name(), "gitignore", ".gitignore", 1)
-		if p.files[name], err = templates.ReadFile(p.templates + "/" + entry.Name()); err != nil {
+		source, err := templates.ReadFile(p.templates + "/" + entry.Name())
+		if err != nil {
 			return err
 		}
+		p.files[name] = bytes.ReplaceAll(source, []byte(applicationPlaceholder), []byte(p.Application))
 	}
 	var readme bytes.Buffer
-	err = template.Must(template.ParseFS(templates, "readme.tmpl")).Execute(&readme, p.Language)
+	err = template.Must(template.ParseFS(templates, "readme.tmpl")).Execute(&readme, p)
 	p.files["README.md"] = readme.Bytes()
 	return err
 }

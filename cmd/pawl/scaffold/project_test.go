@@ -52,6 +52,30 @@ func TestExistingDependenciesAndReadmeAreKept(t *testing.T) {
 	}
 }
 
+func TestApplicationIsNamedAfterTheDirectory(t *testing.T) {
+	t.Chdir(t.TempDir())
+	check(os.Mkdir("billing", 0o755))
+	t.Chdir("billing")
+	for dir, want := range map[string]string{
+		".":                     "billing",
+		"services/Shop_v1.2/":   "Shop_v1.2",
+		`-my "new" shop`:        "my-new-shop",
+		strings.Repeat("a", 60): strings.Repeat("a", 48),
+		"заказы":                "app-c2415a64",
+		"склад":                 "app-7b782ed6",
+	} {
+		p := must(Plan("python", dir, ""))
+		if p.Application != want {
+			t.Errorf("%s: got %q, want %q", dir, p.Application, want)
+		}
+		for name, content := range p.files {
+			if strings.Contains(string(content), applicationPlaceholder) {
+				t.Errorf("%s: %s still contains the placeholder", dir, name)
+			}
+		}
+	}
+}
+
 // The template's own test runs in the directory golang. Running it here would compile the server again.
 func TestGoProjectResolvesAllImportsWithoutAProxy(t *testing.T) {
 	seed.SkipIfShort(t)
