@@ -200,8 +200,8 @@ export interface ListRolesResponse { roles?: Role[]; permissions?: string[]; }
 export interface DeleteRoleRequest { name?: string; requestId?: string; }
 export interface Binding { subject?: string; role?: string; patterns?: string[]; namespace?: string; }
 export interface PutBindingRequest { binding?: Binding; requestId?: string; }
-export interface ListBindingsRequest { subject?: string; }
-export interface ListBindingsResponse { bindings?: Binding[]; }
+export interface ListBindingsRequest { subject?: string; allNamespaces?: boolean; }
+export interface ListBindingsResponse { bindings?: Binding[]; otherBindings?: Binding[]; incomplete?: boolean; }
 export interface DeleteBindingRequest { subject?: string; role?: string; requestId?: string; }
 export interface SetModeRequest { mode?: AccessMode; force?: boolean; requestId?: string; dryRun?: boolean; }
 export interface AccessReportRequest { sinceSeconds?: string; }
@@ -314,7 +314,7 @@ export type MemberRole = 'MEMBER_ROLE_UNSPECIFIED' | 'MEMBER_ROLE_VOTER' | 'MEMB
 export interface Member { nodeId?: string; name?: string; voter?: boolean; leader?: boolean; self?: boolean; clientAddress?: string; peerAddress?: string; alive?: boolean; applied?: string; version?: string; diskFree?: string; diskTotal?: string; warnings?: string[]; role?: MemberRole; waits?: string; snapshotIndex?: string; snapshotTime?: string; newestVersion?: number; history?: HistoryStatus; keyIds?: string[]; }
 export interface HistoryStatus { state?: string; entries?: string; executions?: string; exact?: boolean; extent?: string; }
 export interface ClusterStatusRequest { }
-export interface ClusterStatusResponse { clusterId?: string; leaderId?: string; term?: string; members?: Member[]; applied?: string; committed?: string; position?: string; digest?: string; stateVersion?: number; newestVersion?: number; history?: History; keyRequired?: boolean; accessMode?: string; restricted?: boolean; accessWarnings?: string[]; clusterKeys?: ClusterKey[]; size?: number; }
+export interface ClusterStatusResponse { clusterId?: string; leaderId?: string; term?: string; members?: Member[]; applied?: string; committed?: string; position?: string; digest?: string; stateVersion?: number; newestVersion?: number; history?: History; keyRequired?: boolean; accessMode?: string; restricted?: boolean; accessWarnings?: string[]; accessNotices?: string[]; clusterKeys?: ClusterKey[]; size?: number; }
 export interface ClusterKey { id?: string; inUse?: string[]; }
 export interface History { executions?: string; bytes?: string; oldest?: string; missing?: string; damages?: string; }
 export interface ActivityRequest { }
@@ -651,7 +651,7 @@ export interface ListWorkersResponse { workers?: Worker[]; unreached?: string[];
 export interface ServiceAdvice { problem?: string; remedy?: string; }
 export interface NameConflict { kind?: string; name?: string; owner?: string; other?: string; build?: string; }
 export interface StepClash { queue?: string; workers?: string[]; stepWorker?: string; unrestrictedTasks?: boolean; inWorkflow?: boolean; defaultsInCode?: boolean; }
-export interface Worker { name?: string; node?: string; queues?: string[]; polls?: boolean; free?: number; leased?: number; rate?: number; seen?: string; blockedMillis?: string; blockedQueues?: string[]; overdue?: number; busiestStep?: string; busiestStepSlots?: number; application?: string; }
+export interface Worker { name?: string; node?: string; queues?: string[]; polls?: boolean; free?: number; leased?: number; rate?: number; seen?: string; blockedMillis?: string; blockedQueues?: string[]; overdue?: number; busiestStep?: string; busiestStepSlots?: number; mayIgnoreNamespace?: boolean; application?: string; }
 export interface WorkRequest { hello?: Hello; credit?: number; reports?: Report[]; heartbeat?: Heartbeat; }
 export interface Heartbeat { received?: string; leases?: string[]; blockedMillis?: string; blockedQueues?: string[]; }
 export interface Hello { worker?: string; queues?: string[]; held?: HeldLease[]; returnOthers?: boolean; stream?: string; leaseMillis?: string; leaseOverrides?: boolean; functionProtocol?: number; heartbeatMillis?: string; local?: HeldLease[]; sharedSteps?: string[]; otherFunctions?: string[]; application?: string; }

@@ -1793,7 +1793,7 @@ type Binding struct {
 	// The definitions, events or queues that the role is restricted to; empty for all. A * matches any
 	// characters except a colon.
 	Patterns []string `protobuf:"bytes,3,rep,name=patterns,proto3" json:"patterns,omitempty"`
-	// Always "default". In a request it may be empty.
+	// The namespace in which the role applies. In a request it may be empty.
 	Namespace     string `protobuf:"bytes,4,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1912,7 +1912,9 @@ func (x *PutBindingRequest) GetRequestId() string {
 type ListBindingsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// List only the bindings of this subject.
-	Subject       string `protobuf:"bytes,1,opt,name=subject,proto3" json:"subject,omitempty"`
+	Subject string `protobuf:"bytes,1,opt,name=subject,proto3" json:"subject,omitempty"`
+	// Also return other_bindings, if the caller has the permission cluster.admin.
+	AllNamespaces bool `protobuf:"varint,2,opt,name=all_namespaces,json=allNamespaces,proto3" json:"all_namespaces,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1954,9 +1956,21 @@ func (x *ListBindingsRequest) GetSubject() string {
 	return ""
 }
 
+func (x *ListBindingsRequest) GetAllNamespaces() bool {
+	if x != nil {
+		return x.AllNamespaces
+	}
+	return false
+}
+
 type ListBindingsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Bindings      []*Binding             `protobuf:"bytes,1,rep,name=bindings,proto3" json:"bindings,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The bindings of the request's namespace.
+	Bindings []*Binding `protobuf:"bytes,1,rep,name=bindings,proto3" json:"bindings,omitempty"`
+	// The bindings of the other namespaces. Each subject is written as in its binding's namespace.
+	OtherBindings []*Binding `protobuf:"bytes,2,rep,name=other_bindings,json=otherBindings,proto3" json:"other_bindings,omitempty"`
+	// The request has set all_namespaces, but the caller may not see other_bindings.
+	Incomplete    bool `protobuf:"varint,3,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1996,6 +2010,20 @@ func (x *ListBindingsResponse) GetBindings() []*Binding {
 		return x.Bindings
 	}
 	return nil
+}
+
+func (x *ListBindingsResponse) GetOtherBindings() []*Binding {
+	if x != nil {
+		return x.OtherBindings
+	}
+	return nil
+}
+
+func (x *ListBindingsResponse) GetIncomplete() bool {
+	if x != nil {
+		return x.Incomplete
+	}
+	return false
 }
 
 type DeleteBindingRequest struct {
@@ -2924,11 +2952,16 @@ const file_pawl_api_v1_access_proto_rawDesc = "" +
 	"\x11PutBindingRequest\x12.\n" +
 	"\abinding\x18\x01 \x01(\v2\x14.pawl.api.v1.BindingR\abinding\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x02 \x01(\tR\trequestId\"/\n" +
+	"request_id\x18\x02 \x01(\tR\trequestId\"V\n" +
 	"\x13ListBindingsRequest\x12\x18\n" +
-	"\asubject\x18\x01 \x01(\tR\asubject\"H\n" +
+	"\asubject\x18\x01 \x01(\tR\asubject\x12%\n" +
+	"\x0eall_namespaces\x18\x02 \x01(\bR\rallNamespaces\"\xa5\x01\n" +
 	"\x14ListBindingsResponse\x120\n" +
-	"\bbindings\x18\x01 \x03(\v2\x14.pawl.api.v1.BindingR\bbindings\"c\n" +
+	"\bbindings\x18\x01 \x03(\v2\x14.pawl.api.v1.BindingR\bbindings\x12;\n" +
+	"\x0eother_bindings\x18\x02 \x03(\v2\x14.pawl.api.v1.BindingR\rotherBindings\x12\x1e\n" +
+	"\n" +
+	"incomplete\x18\x03 \x01(\bR\n" +
+	"incomplete\"c\n" +
 	"\x14DeleteBindingRequest\x12\x18\n" +
 	"\asubject\x18\x01 \x01(\tR\asubject\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x1d\n" +
@@ -3112,61 +3145,62 @@ var file_pawl_api_v1_access_proto_depIdxs = []int32{
 	24, // 15: pawl.api.v1.ListRolesResponse.roles:type_name -> pawl.api.v1.Role
 	29, // 16: pawl.api.v1.PutBindingRequest.binding:type_name -> pawl.api.v1.Binding
 	29, // 17: pawl.api.v1.ListBindingsResponse.bindings:type_name -> pawl.api.v1.Binding
-	0,  // 18: pawl.api.v1.SetModeRequest.mode:type_name -> pawl.api.v1.AccessMode
-	0,  // 19: pawl.api.v1.AccessReportResponse.mode:type_name -> pawl.api.v1.AccessMode
-	37, // 20: pawl.api.v1.AccessReportResponse.findings:type_name -> pawl.api.v1.AccessFinding
-	45, // 21: pawl.api.v1.AccessFinding.last_seen:type_name -> google.protobuf.Timestamp
-	45, // 22: pawl.api.v1.Provider.created:type_name -> google.protobuf.Timestamp
-	45, // 23: pawl.api.v1.Provider.updated:type_name -> google.protobuf.Timestamp
-	38, // 24: pawl.api.v1.PutProviderResponse.provider:type_name -> pawl.api.v1.Provider
-	38, // 25: pawl.api.v1.ListProvidersResponse.providers:type_name -> pawl.api.v1.Provider
-	2,  // 26: pawl.api.v1.AccessService.GetLoginOptions:input_type -> pawl.api.v1.GetLoginOptionsRequest
-	5,  // 27: pawl.api.v1.AccessService.WhoAmI:input_type -> pawl.api.v1.WhoAmIRequest
-	8,  // 28: pawl.api.v1.AccessService.Logout:input_type -> pawl.api.v1.LogoutRequest
-	10, // 29: pawl.api.v1.AccessService.Can:input_type -> pawl.api.v1.CanRequest
-	13, // 30: pawl.api.v1.AccessService.PutAccount:input_type -> pawl.api.v1.PutAccountRequest
-	15, // 31: pawl.api.v1.AccessService.ListAccounts:input_type -> pawl.api.v1.ListAccountsRequest
-	17, // 32: pawl.api.v1.AccessService.DeleteAccount:input_type -> pawl.api.v1.DeleteAccountRequest
-	19, // 33: pawl.api.v1.AccessService.IssueToken:input_type -> pawl.api.v1.IssueTokenRequest
-	21, // 34: pawl.api.v1.AccessService.ListTokens:input_type -> pawl.api.v1.ListTokensRequest
-	23, // 35: pawl.api.v1.AccessService.RevokeToken:input_type -> pawl.api.v1.RevokeTokenRequest
-	25, // 36: pawl.api.v1.AccessService.PutRole:input_type -> pawl.api.v1.PutRoleRequest
-	26, // 37: pawl.api.v1.AccessService.ListRoles:input_type -> pawl.api.v1.ListRolesRequest
-	28, // 38: pawl.api.v1.AccessService.DeleteRole:input_type -> pawl.api.v1.DeleteRoleRequest
-	30, // 39: pawl.api.v1.AccessService.PutBinding:input_type -> pawl.api.v1.PutBindingRequest
-	31, // 40: pawl.api.v1.AccessService.ListBindings:input_type -> pawl.api.v1.ListBindingsRequest
-	33, // 41: pawl.api.v1.AccessService.DeleteBinding:input_type -> pawl.api.v1.DeleteBindingRequest
-	34, // 42: pawl.api.v1.AccessService.SetMode:input_type -> pawl.api.v1.SetModeRequest
-	35, // 43: pawl.api.v1.AccessService.Report:input_type -> pawl.api.v1.AccessReportRequest
-	39, // 44: pawl.api.v1.ProviderService.Put:input_type -> pawl.api.v1.PutProviderRequest
-	41, // 45: pawl.api.v1.ProviderService.List:input_type -> pawl.api.v1.ListProvidersRequest
-	43, // 46: pawl.api.v1.ProviderService.Delete:input_type -> pawl.api.v1.DeleteProviderRequest
-	3,  // 47: pawl.api.v1.AccessService.GetLoginOptions:output_type -> pawl.api.v1.GetLoginOptionsResponse
-	6,  // 48: pawl.api.v1.AccessService.WhoAmI:output_type -> pawl.api.v1.WhoAmIResponse
-	9,  // 49: pawl.api.v1.AccessService.Logout:output_type -> pawl.api.v1.LogoutResponse
-	11, // 50: pawl.api.v1.AccessService.Can:output_type -> pawl.api.v1.CanResponse
-	14, // 51: pawl.api.v1.AccessService.PutAccount:output_type -> pawl.api.v1.PutAccountResponse
-	16, // 52: pawl.api.v1.AccessService.ListAccounts:output_type -> pawl.api.v1.ListAccountsResponse
-	1,  // 53: pawl.api.v1.AccessService.DeleteAccount:output_type -> pawl.api.v1.AccessChangeResponse
-	20, // 54: pawl.api.v1.AccessService.IssueToken:output_type -> pawl.api.v1.IssueTokenResponse
-	22, // 55: pawl.api.v1.AccessService.ListTokens:output_type -> pawl.api.v1.ListTokensResponse
-	1,  // 56: pawl.api.v1.AccessService.RevokeToken:output_type -> pawl.api.v1.AccessChangeResponse
-	1,  // 57: pawl.api.v1.AccessService.PutRole:output_type -> pawl.api.v1.AccessChangeResponse
-	27, // 58: pawl.api.v1.AccessService.ListRoles:output_type -> pawl.api.v1.ListRolesResponse
-	1,  // 59: pawl.api.v1.AccessService.DeleteRole:output_type -> pawl.api.v1.AccessChangeResponse
-	1,  // 60: pawl.api.v1.AccessService.PutBinding:output_type -> pawl.api.v1.AccessChangeResponse
-	32, // 61: pawl.api.v1.AccessService.ListBindings:output_type -> pawl.api.v1.ListBindingsResponse
-	1,  // 62: pawl.api.v1.AccessService.DeleteBinding:output_type -> pawl.api.v1.AccessChangeResponse
-	1,  // 63: pawl.api.v1.AccessService.SetMode:output_type -> pawl.api.v1.AccessChangeResponse
-	36, // 64: pawl.api.v1.AccessService.Report:output_type -> pawl.api.v1.AccessReportResponse
-	40, // 65: pawl.api.v1.ProviderService.Put:output_type -> pawl.api.v1.PutProviderResponse
-	42, // 66: pawl.api.v1.ProviderService.List:output_type -> pawl.api.v1.ListProvidersResponse
-	1,  // 67: pawl.api.v1.ProviderService.Delete:output_type -> pawl.api.v1.AccessChangeResponse
-	47, // [47:68] is the sub-list for method output_type
-	26, // [26:47] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	29, // 18: pawl.api.v1.ListBindingsResponse.other_bindings:type_name -> pawl.api.v1.Binding
+	0,  // 19: pawl.api.v1.SetModeRequest.mode:type_name -> pawl.api.v1.AccessMode
+	0,  // 20: pawl.api.v1.AccessReportResponse.mode:type_name -> pawl.api.v1.AccessMode
+	37, // 21: pawl.api.v1.AccessReportResponse.findings:type_name -> pawl.api.v1.AccessFinding
+	45, // 22: pawl.api.v1.AccessFinding.last_seen:type_name -> google.protobuf.Timestamp
+	45, // 23: pawl.api.v1.Provider.created:type_name -> google.protobuf.Timestamp
+	45, // 24: pawl.api.v1.Provider.updated:type_name -> google.protobuf.Timestamp
+	38, // 25: pawl.api.v1.PutProviderResponse.provider:type_name -> pawl.api.v1.Provider
+	38, // 26: pawl.api.v1.ListProvidersResponse.providers:type_name -> pawl.api.v1.Provider
+	2,  // 27: pawl.api.v1.AccessService.GetLoginOptions:input_type -> pawl.api.v1.GetLoginOptionsRequest
+	5,  // 28: pawl.api.v1.AccessService.WhoAmI:input_type -> pawl.api.v1.WhoAmIRequest
+	8,  // 29: pawl.api.v1.AccessService.Logout:input_type -> pawl.api.v1.LogoutRequest
+	10, // 30: pawl.api.v1.AccessService.Can:input_type -> pawl.api.v1.CanRequest
+	13, // 31: pawl.api.v1.AccessService.PutAccount:input_type -> pawl.api.v1.PutAccountRequest
+	15, // 32: pawl.api.v1.AccessService.ListAccounts:input_type -> pawl.api.v1.ListAccountsRequest
+	17, // 33: pawl.api.v1.AccessService.DeleteAccount:input_type -> pawl.api.v1.DeleteAccountRequest
+	19, // 34: pawl.api.v1.AccessService.IssueToken:input_type -> pawl.api.v1.IssueTokenRequest
+	21, // 35: pawl.api.v1.AccessService.ListTokens:input_type -> pawl.api.v1.ListTokensRequest
+	23, // 36: pawl.api.v1.AccessService.RevokeToken:input_type -> pawl.api.v1.RevokeTokenRequest
+	25, // 37: pawl.api.v1.AccessService.PutRole:input_type -> pawl.api.v1.PutRoleRequest
+	26, // 38: pawl.api.v1.AccessService.ListRoles:input_type -> pawl.api.v1.ListRolesRequest
+	28, // 39: pawl.api.v1.AccessService.DeleteRole:input_type -> pawl.api.v1.DeleteRoleRequest
+	30, // 40: pawl.api.v1.AccessService.PutBinding:input_type -> pawl.api.v1.PutBindingRequest
+	31, // 41: pawl.api.v1.AccessService.ListBindings:input_type -> pawl.api.v1.ListBindingsRequest
+	33, // 42: pawl.api.v1.AccessService.DeleteBinding:input_type -> pawl.api.v1.DeleteBindingRequest
+	34, // 43: pawl.api.v1.AccessService.SetMode:input_type -> pawl.api.v1.SetModeRequest
+	35, // 44: pawl.api.v1.AccessService.Report:input_type -> pawl.api.v1.AccessReportRequest
+	39, // 45: pawl.api.v1.ProviderService.Put:input_type -> pawl.api.v1.PutProviderRequest
+	41, // 46: pawl.api.v1.ProviderService.List:input_type -> pawl.api.v1.ListProvidersRequest
+	43, // 47: pawl.api.v1.ProviderService.Delete:input_type -> pawl.api.v1.DeleteProviderRequest
+	3,  // 48: pawl.api.v1.AccessService.GetLoginOptions:output_type -> pawl.api.v1.GetLoginOptionsResponse
+	6,  // 49: pawl.api.v1.AccessService.WhoAmI:output_type -> pawl.api.v1.WhoAmIResponse
+	9,  // 50: pawl.api.v1.AccessService.Logout:output_type -> pawl.api.v1.LogoutResponse
+	11, // 51: pawl.api.v1.AccessService.Can:output_type -> pawl.api.v1.CanResponse
+	14, // 52: pawl.api.v1.AccessService.PutAccount:output_type -> pawl.api.v1.PutAccountResponse
+	16, // 53: pawl.api.v1.AccessService.ListAccounts:output_type -> pawl.api.v1.ListAccountsResponse
+	1,  // 54: pawl.api.v1.AccessService.DeleteAccount:output_type -> pawl.api.v1.AccessChangeResponse
+	20, // 55: pawl.api.v1.AccessService.IssueToken:output_type -> pawl.api.v1.IssueTokenResponse
+	22, // 56: pawl.api.v1.AccessService.ListTokens:output_type -> pawl.api.v1.ListTokensResponse
+	1,  // 57: pawl.api.v1.AccessService.RevokeToken:output_type -> pawl.api.v1.AccessChangeResponse
+	1,  // 58: pawl.api.v1.AccessService.PutRole:output_type -> pawl.api.v1.AccessChangeResponse
+	27, // 59: pawl.api.v1.AccessService.ListRoles:output_type -> pawl.api.v1.ListRolesResponse
+	1,  // 60: pawl.api.v1.AccessService.DeleteRole:output_type -> pawl.api.v1.AccessChangeResponse
+	1,  // 61: pawl.api.v1.AccessService.PutBinding:output_type -> pawl.api.v1.AccessChangeResponse
+	32, // 62: pawl.api.v1.AccessService.ListBindings:output_type -> pawl.api.v1.ListBindingsResponse
+	1,  // 63: pawl.api.v1.AccessService.DeleteBinding:output_type -> pawl.api.v1.AccessChangeResponse
+	1,  // 64: pawl.api.v1.AccessService.SetMode:output_type -> pawl.api.v1.AccessChangeResponse
+	36, // 65: pawl.api.v1.AccessService.Report:output_type -> pawl.api.v1.AccessReportResponse
+	40, // 66: pawl.api.v1.ProviderService.Put:output_type -> pawl.api.v1.PutProviderResponse
+	42, // 67: pawl.api.v1.ProviderService.List:output_type -> pawl.api.v1.ListProvidersResponse
+	1,  // 68: pawl.api.v1.ProviderService.Delete:output_type -> pawl.api.v1.AccessChangeResponse
+	48, // [48:69] is the sub-list for method output_type
+	27, // [27:48] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_access_proto_init() }

@@ -439,6 +439,8 @@ type ClusterStatusResponse struct {
 	Restricted bool `protobuf:"varint,25,opt,name=restricted,proto3" json:"restricted,omitempty"`
 	// Warnings about tokens and certificates that expire soon.
 	AccessWarnings []string `protobuf:"bytes,26,rep,name=access_warnings,json=accessWarnings,proto3" json:"access_warnings,omitempty"`
+	// Notices about tokens that expire soon in the namespaces other than default.
+	AccessNotices []string `protobuf:"bytes,27,rep,name=access_notices,json=accessNotices,proto3" json:"access_notices,omitempty"`
 	// The cluster keys of all members, and the keys of stored secrets. Empty if this node has no cluster key.
 	ClusterKeys []*ClusterKey `protobuf:"bytes,40,rep,name=cluster_keys,json=clusterKeys,proto3" json:"cluster_keys,omitempty"`
 	// The size that Resize stored; 0 if it was never set.
@@ -578,6 +580,13 @@ func (x *ClusterStatusResponse) GetRestricted() bool {
 func (x *ClusterStatusResponse) GetAccessWarnings() []string {
 	if x != nil {
 		return x.AccessWarnings
+	}
+	return nil
+}
+
+func (x *ClusterStatusResponse) GetAccessNotices() []string {
+	if x != nil {
+		return x.AccessNotices
 	}
 	return nil
 }
@@ -1895,7 +1904,7 @@ const file_pawl_api_v1_cluster_proto_rawDesc = "" +
 	"executions\x12\x14\n" +
 	"\x05exact\x18\x04 \x01(\bR\x05exact\x12\x16\n" +
 	"\x06extent\x18\x05 \x01(\tR\x06extent\"\x16\n" +
-	"\x14ClusterStatusRequest\"\xdb\x04\n" +
+	"\x14ClusterStatusRequest\"\x82\x05\n" +
 	"\x15ClusterStatusResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1b\n" +
@@ -1915,7 +1924,8 @@ const file_pawl_api_v1_cluster_proto_rawDesc = "" +
 	"\n" +
 	"restricted\x18\x19 \x01(\bR\n" +
 	"restricted\x12'\n" +
-	"\x0faccess_warnings\x18\x1a \x03(\tR\x0eaccessWarnings\x12:\n" +
+	"\x0faccess_warnings\x18\x1a \x03(\tR\x0eaccessWarnings\x12%\n" +
+	"\x0eaccess_notices\x18\x1b \x03(\tR\raccessNotices\x12:\n" +
 	"\fcluster_keys\x18( \x03(\v2\x17.pawl.api.v1.ClusterKeyR\vclusterKeys\x12\x12\n" +
 	"\x04size\x18) \x01(\rR\x04size\"3\n" +
 	"\n" +

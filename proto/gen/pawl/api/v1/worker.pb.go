@@ -399,6 +399,9 @@ type Worker struct {
 	// The step or task type that occupies the most slots of the worker, and their number.
 	BusiestStep      string `protobuf:"bytes,12,opt,name=busiest_step,json=busiestStep,proto3" json:"busiest_step,omitempty"`
 	BusiestStepSlots int32  `protobuf:"varint,13,opt,name=busiest_step_slots,json=busiestStepSlots,proto3" json:"busiest_step_slots,omitempty"`
+	// The worker selects no namespace, its SDK may ignore PAWL_NAMESPACE, and its credential has access to several
+	// namespaces. It may therefore serve another namespace than its operator intended.
+	MayIgnoreNamespace bool `protobuf:"varint,40,opt,name=may_ignore_namespace,json=mayIgnoreNamespace,proto3" json:"may_ignore_namespace,omitempty"`
 	// As in Hello.
 	Application   string `protobuf:"bytes,62,opt,name=application,proto3" json:"application,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -524,6 +527,13 @@ func (x *Worker) GetBusiestStepSlots() int32 {
 		return x.BusiestStepSlots
 	}
 	return 0
+}
+
+func (x *Worker) GetMayIgnoreNamespace() bool {
+	if x != nil {
+		return x.MayIgnoreNamespace
+	}
+	return false
 }
 
 func (x *Worker) GetApplication() string {
@@ -1610,7 +1620,7 @@ const file_pawl_api_v1_worker_proto_rawDesc = "" +
 	"\x12unrestricted_tasks\x18\x04 \x01(\bR\x11unrestrictedTasks\x12\x1f\n" +
 	"\vin_workflow\x18\x05 \x01(\bR\n" +
 	"inWorkflow\x12(\n" +
-	"\x10defaults_in_code\x18\x06 \x01(\bR\x0edefaultsInCode\"\xa9\x03\n" +
+	"\x10defaults_in_code\x18\x06 \x01(\bR\x0edefaultsInCode\"\xdb\x03\n" +
 	"\x06Worker\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x16\n" +
@@ -1625,7 +1635,8 @@ const file_pawl_api_v1_worker_proto_rawDesc = "" +
 	" \x03(\tR\rblockedQueues\x12\x18\n" +
 	"\aoverdue\x18\v \x01(\x05R\aoverdue\x12!\n" +
 	"\fbusiest_step\x18\f \x01(\tR\vbusiestStep\x12,\n" +
-	"\x12busiest_step_slots\x18\r \x01(\x05R\x10busiestStepSlots\x12 \n" +
+	"\x12busiest_step_slots\x18\r \x01(\x05R\x10busiestStepSlots\x120\n" +
+	"\x14may_ignore_namespace\x18( \x01(\bR\x12mayIgnoreNamespace\x12 \n" +
 	"\vapplication\x18> \x01(\tR\vapplication\"\xb4\x01\n" +
 	"\vWorkRequest\x12(\n" +
 	"\x05hello\x18\x01 \x01(\v2\x12.pawl.api.v1.HelloR\x05hello\x12\x16\n" +

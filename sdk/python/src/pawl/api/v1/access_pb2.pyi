@@ -322,16 +322,22 @@ class PutBindingRequest(_message.Message):
     def __init__(self, binding: _Optional[_Union[Binding, _Mapping]] = ..., request_id: _Optional[str] = ...) -> None: ...
 
 class ListBindingsRequest(_message.Message):
-    __slots__ = ("subject",)
+    __slots__ = ("subject", "all_namespaces")
     SUBJECT_FIELD_NUMBER: _ClassVar[int]
+    ALL_NAMESPACES_FIELD_NUMBER: _ClassVar[int]
     subject: str
-    def __init__(self, subject: _Optional[str] = ...) -> None: ...
+    all_namespaces: bool
+    def __init__(self, subject: _Optional[str] = ..., all_namespaces: bool = ...) -> None: ...
 
 class ListBindingsResponse(_message.Message):
-    __slots__ = ("bindings",)
+    __slots__ = ("bindings", "other_bindings", "incomplete")
     BINDINGS_FIELD_NUMBER: _ClassVar[int]
+    OTHER_BINDINGS_FIELD_NUMBER: _ClassVar[int]
+    INCOMPLETE_FIELD_NUMBER: _ClassVar[int]
     bindings: _containers.RepeatedCompositeFieldContainer[Binding]
-    def __init__(self, bindings: _Optional[_Iterable[_Union[Binding, _Mapping]]] = ...) -> None: ...
+    other_bindings: _containers.RepeatedCompositeFieldContainer[Binding]
+    incomplete: bool
+    def __init__(self, bindings: _Optional[_Iterable[_Union[Binding, _Mapping]]] = ..., other_bindings: _Optional[_Iterable[_Union[Binding, _Mapping]]] = ..., incomplete: bool = ...) -> None: ...
 
 class DeleteBindingRequest(_message.Message):
     __slots__ = ("subject", "role", "request_id")

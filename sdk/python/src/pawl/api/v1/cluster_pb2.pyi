@@ -82,7 +82,7 @@ class ClusterStatusRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class ClusterStatusResponse(_message.Message):
-    __slots__ = ("cluster_id", "leader_id", "term", "members", "applied", "committed", "position", "digest", "state_version", "newest_version", "history", "key_required", "access_mode", "restricted", "access_warnings", "cluster_keys", "size")
+    __slots__ = ("cluster_id", "leader_id", "term", "members", "applied", "committed", "position", "digest", "state_version", "newest_version", "history", "key_required", "access_mode", "restricted", "access_warnings", "access_notices", "cluster_keys", "size")
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
     LEADER_ID_FIELD_NUMBER: _ClassVar[int]
     TERM_FIELD_NUMBER: _ClassVar[int]
@@ -98,6 +98,7 @@ class ClusterStatusResponse(_message.Message):
     ACCESS_MODE_FIELD_NUMBER: _ClassVar[int]
     RESTRICTED_FIELD_NUMBER: _ClassVar[int]
     ACCESS_WARNINGS_FIELD_NUMBER: _ClassVar[int]
+    ACCESS_NOTICES_FIELD_NUMBER: _ClassVar[int]
     CLUSTER_KEYS_FIELD_NUMBER: _ClassVar[int]
     SIZE_FIELD_NUMBER: _ClassVar[int]
     cluster_id: str
@@ -115,9 +116,10 @@ class ClusterStatusResponse(_message.Message):
     access_mode: str
     restricted: bool
     access_warnings: _containers.RepeatedScalarFieldContainer[str]
+    access_notices: _containers.RepeatedScalarFieldContainer[str]
     cluster_keys: _containers.RepeatedCompositeFieldContainer[ClusterKey]
     size: int
-    def __init__(self, cluster_id: _Optional[str] = ..., leader_id: _Optional[str] = ..., term: _Optional[int] = ..., members: _Optional[_Iterable[_Union[Member, _Mapping]]] = ..., applied: _Optional[int] = ..., committed: _Optional[int] = ..., position: _Optional[str] = ..., digest: _Optional[str] = ..., state_version: _Optional[int] = ..., newest_version: _Optional[int] = ..., history: _Optional[_Union[History, _Mapping]] = ..., key_required: bool = ..., access_mode: _Optional[str] = ..., restricted: bool = ..., access_warnings: _Optional[_Iterable[str]] = ..., cluster_keys: _Optional[_Iterable[_Union[ClusterKey, _Mapping]]] = ..., size: _Optional[int] = ...) -> None: ...
+    def __init__(self, cluster_id: _Optional[str] = ..., leader_id: _Optional[str] = ..., term: _Optional[int] = ..., members: _Optional[_Iterable[_Union[Member, _Mapping]]] = ..., applied: _Optional[int] = ..., committed: _Optional[int] = ..., position: _Optional[str] = ..., digest: _Optional[str] = ..., state_version: _Optional[int] = ..., newest_version: _Optional[int] = ..., history: _Optional[_Union[History, _Mapping]] = ..., key_required: bool = ..., access_mode: _Optional[str] = ..., restricted: bool = ..., access_warnings: _Optional[_Iterable[str]] = ..., access_notices: _Optional[_Iterable[str]] = ..., cluster_keys: _Optional[_Iterable[_Union[ClusterKey, _Mapping]]] = ..., size: _Optional[int] = ...) -> None: ...
 
 class ClusterKey(_message.Message):
     __slots__ = ("id", "in_use")

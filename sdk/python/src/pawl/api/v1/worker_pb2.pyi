@@ -68,7 +68,7 @@ class StepClash(_message.Message):
     def __init__(self, queue: _Optional[str] = ..., workers: _Optional[_Iterable[str]] = ..., step_worker: _Optional[str] = ..., unrestricted_tasks: bool = ..., in_workflow: bool = ..., defaults_in_code: bool = ...) -> None: ...
 
 class Worker(_message.Message):
-    __slots__ = ("name", "node", "queues", "polls", "free", "leased", "rate", "seen", "blocked_millis", "blocked_queues", "overdue", "busiest_step", "busiest_step_slots", "application")
+    __slots__ = ("name", "node", "queues", "polls", "free", "leased", "rate", "seen", "blocked_millis", "blocked_queues", "overdue", "busiest_step", "busiest_step_slots", "may_ignore_namespace", "application")
     NAME_FIELD_NUMBER: _ClassVar[int]
     NODE_FIELD_NUMBER: _ClassVar[int]
     QUEUES_FIELD_NUMBER: _ClassVar[int]
@@ -82,6 +82,7 @@ class Worker(_message.Message):
     OVERDUE_FIELD_NUMBER: _ClassVar[int]
     BUSIEST_STEP_FIELD_NUMBER: _ClassVar[int]
     BUSIEST_STEP_SLOTS_FIELD_NUMBER: _ClassVar[int]
+    MAY_IGNORE_NAMESPACE_FIELD_NUMBER: _ClassVar[int]
     APPLICATION_FIELD_NUMBER: _ClassVar[int]
     name: str
     node: str
@@ -96,8 +97,9 @@ class Worker(_message.Message):
     overdue: int
     busiest_step: str
     busiest_step_slots: int
+    may_ignore_namespace: bool
     application: str
-    def __init__(self, name: _Optional[str] = ..., node: _Optional[str] = ..., queues: _Optional[_Iterable[str]] = ..., polls: bool = ..., free: _Optional[int] = ..., leased: _Optional[int] = ..., rate: _Optional[float] = ..., seen: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., blocked_millis: _Optional[int] = ..., blocked_queues: _Optional[_Iterable[str]] = ..., overdue: _Optional[int] = ..., busiest_step: _Optional[str] = ..., busiest_step_slots: _Optional[int] = ..., application: _Optional[str] = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., node: _Optional[str] = ..., queues: _Optional[_Iterable[str]] = ..., polls: bool = ..., free: _Optional[int] = ..., leased: _Optional[int] = ..., rate: _Optional[float] = ..., seen: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., blocked_millis: _Optional[int] = ..., blocked_queues: _Optional[_Iterable[str]] = ..., overdue: _Optional[int] = ..., busiest_step: _Optional[str] = ..., busiest_step_slots: _Optional[int] = ..., may_ignore_namespace: bool = ..., application: _Optional[str] = ...) -> None: ...
 
 class WorkRequest(_message.Message):
     __slots__ = ("hello", "credit", "reports", "heartbeat")
