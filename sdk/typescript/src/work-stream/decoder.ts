@@ -85,6 +85,7 @@ function readReceipt(reader: BinaryReader, end: number): CallReceipt | undefined
     responseMillis: 0n,
     idempotencyKey: '',
     traceparent: '',
+    warning: '',
   }
   while (reader.pos < end) {
     const tag = reader.uint32()
@@ -94,6 +95,7 @@ function readReceipt(reader: BinaryReader, end: number): CallReceipt | undefined
     else if (tag === varint(4)) receipt.responseMillis = reader.int64() as bigint
     else if (tag === delimited(5)) receipt.idempotencyKey = reader.string(true)
     else if (tag === delimited(6)) receipt.traceparent = reader.string(true)
+    else if (tag === delimited(7)) receipt.warning = reader.string(true)
     else return undefined
   }
   return reader.pos === end ? receipt : undefined
