@@ -82,6 +82,8 @@ func (r *router) Do(req *http.Request) (*http.Response, error) {
 	}
 	if r.namespace != "" {
 		req.Header.Set(namespaceHeader, r.namespace)
+	} else {
+		req.Header.Set(namespaceAwareHeader, "true")
 	}
 	sendWhole(req)
 	resp, err := r.sendWithHeaderTimeout(req, n)

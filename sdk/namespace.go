@@ -1,12 +1,16 @@
 package pawl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"regexp"
 	"strings"
+	"time"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
 // A server of version 0.5.0 or earlier ignores the namespace header, and would write to the default namespace.
@@ -15,6 +19,12 @@ import (
 const (
 	namespaceHeader  = "Pawl-Namespace"
 	defaultNamespace = "default"
+
+	// namespaceAwareHeader marks a request without a namespace. It distinguishes this SDK from one that ignores PAWL_NAMESPACE.
+	namespaceAwareHeader = "Pawl-Namespace-Aware"
+
+	// namespaceLookupTimeout limits how long an unavailable cluster can delay the first log line of a worker.
+	namespaceLookupTimeout = time.Second
 	procedurePrefix  = "/pawl.api.v1."
 	// quotaField is the Error.Field of a start that the quota of the namespace has refused.
 	quotaField = "max_open"
@@ -42,6 +52,20 @@ func (c *Client) ReportedNamespace() string {
 		return *name
 	}
 	return ""
+}
+
+// effectiveNamespace returns the namespace of the client's calls, for a log line. If the client's account selects the
+// namespace, it asks the cluster, and returns "(unknown)" if the cluster does not respond.
+func (c *Client) effectiveNamespace(ctx context.Context) string {
+	hasAccount := c.credentials.options.token != nil || c.credentials.options.certFile != ""
+	if c.namespace == "" && hasAccount && c.ReportedNamespace() == "" {
+		ctx, cancel := context.WithTimeout(ctx, namespaceLookupTimeout)
+		defer cancel()
+		if _, err := c.functions.Features(ctx, &apiv1.ListFeaturesRequest{}); err != nil {
+			return "(unknown)" // The worker's next call reports the error.
+		}
+	}
+	return cmp.Or(c.namespace, c.ReportedNamespace(), defaultNamespace)
 }
 
 // selectedNamespace returns the name from the option or the environment, or "".

@@ -74,6 +74,7 @@ func (h *wakeHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if result.Progress, err = h.invoke(r.Context(), r.Header.Get("Webhook-Id"), req); err != nil {
 			h.template.client.log.Error("the wake request failed", "err", err)
 		}
+		result.Namespace = h.template.client.ReportedNamespace()
 	}
 	if err != nil {
 		status, result.Error = http.StatusInternalServerError, err.Error()

@@ -32,6 +32,8 @@ type wakeResult struct {
 	Build    string `json:"build,omitempty"`
 	Progress int64  `json:"progress"`
 	Error    string `json:"error,omitempty"`
+	// Namespace lets the leader detect an endpoint that serves the same build in another namespace.
+	Namespace string `json:"namespace,omitempty"`
 }
 
 // wakeError is a failure that the handler returns to the leader, with its HTTP status.

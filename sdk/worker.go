@@ -389,7 +389,8 @@ func (w *Worker) serve(ctx context.Context) error {
 			return err
 		}
 	}
-	w.client.log.Info("worker started", "types", names, "domain", w.options.domain, "worker", w.options.name, "build", w.options.build)
+	w.client.log.Info("worker started", "types", names, "domain", w.options.domain, "worker", w.options.name, "build", w.options.build,
+		"namespace", w.client.effectiveNamespace(ctx))
 	for {
 		g := w.client.nodes.generation()
 		err := w.serveGeneration(ctx, g, handlers)

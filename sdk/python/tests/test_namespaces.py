@@ -1,10 +1,16 @@
+import base64
 import contextlib
+import hmac
+import json
+import subprocess
+import time
 from collections.abc import Iterator
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 from proxies import downgrading_proxy, forward_request
-from support import Cluster, eventually
+from support import Cluster, eventually, python
 
 import pawl
 from pawl._client.client import reset_default_clients
@@ -194,3 +200,31 @@ def test_a_sandbox_ignores_the_namespace_of_the_environment(monkeypatch: pytest.
     with Sandbox(order, charge), pawl.Worker(charge):
         assert order.run()[0] == "sandbox"
         pawl.Client().call(ListQueuesRequest())
+
+
+def test_serve_takes_a_namespace_and_logs_it(cluster: Cluster) -> None:
+    client = create(cluster, "option")
+    program = "import pawl; pawl.step(name='ping')(lambda: 'pong'); pawl.serve(namespace='option')"
+    with python(cluster.address, "-c", program, stderr=subprocess.PIPE) as worker:
+        assert worker.stderr is not None
+        assert worker.stderr.readline().endswith(" in namespace option\n")
+        assert [listed.queues for listed in eventually(lambda: client.call(ListWorkersRequest()).workers)] == [["ping"]]
+
+
+def test_a_worker_refuses_an_invalid_or_ambiguous_namespace() -> None:
+    with pytest.raises(ValueError, match="namespace is 'No Name'"):
+        pawl.Worker(sleeper, namespace="No Name")
+    with pytest.raises(ValueError, match="namespace is 'red', but the client selects 'blue'"):
+        pawl.Worker(sleeper, namespace="red", client=pawl.Client(namespace="blue"))
+
+
+def test_a_serverless_handler_reports_its_namespace(cluster: Cluster) -> None:
+    create(cluster, "woken")
+    body, timestamp = '{"type":"pawl.wake","build":"shop/1","probe":true}', str(int(time.time()))
+    signature = base64.b64encode(hmac.digest(b"key", f"id.{timestamp}.{body}".encode(), "sha256")).decode()
+    headers = {"Webhook-Id": "id", "Webhook-Timestamp": timestamp, "Webhook-Signature": f"v1,{signature}"}
+    context = SimpleNamespace(get_remaining_time_in_millis=lambda: 60_000)
+    for selected, expected in (("woken", "woken"), ("", "default")):
+        client = pawl.Client(cluster.address, namespace=selected)
+        handler = pawl.lambda_handler(sleeper, secret="key", build="shop/1", client=client)
+        assert json.loads(handler({"headers": headers, "body": body}, context)["body"])["namespace"] == expected

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { createHmac } from 'node:crypto'
 import http2 from 'node:http2'
 import { test, type TestContext } from 'node:test'
 import { fromBinary, toBinary } from '@bufbuild/protobuf'
@@ -169,5 +170,31 @@ test('an invalid name is rejected at construction', (t) => {
     assert.throws(() => pawl.handler({ address, namespace, maxDuration: '1 minute' }), /namespace: found/)
     setEnvironment(t, 'PAWL_NAMESPACE', namespace)
     assert.throws(() => new pawl.Client({ address }), /PAWL_NAMESPACE: found/)
+  }
+})
+
+test('the first log line of a worker names its namespace', async (t) => {
+  await create('logged')
+  for (const [namespace, expected] of [
+    ['logged', 'logged'],
+    ['', 'default'],
+  ] as const) {
+    const logger = recorder()
+    work(t, { address, namespace, logger, name: 'mailer', serve: [sleeper] })
+    await until(() => logger.lines.length > 0)
+    assert.deepEqual(logger.lines, [`pawl: worker mailer serves namespace ${expected}`])
+  }
+})
+
+test('a serverless handler reports its namespace', async () => {
+  await create('woken')
+  const [body, timestamp] = ['{"type":"pawl.wake","build":"shop/1","probe":true}', `${Math.floor(Date.now() / 1000)}`]
+  const signature = createHmac('sha256', 'key').update(`id.${timestamp}.${body}`).digest('base64')
+  const headers = { 'webhook-id': 'id', 'webhook-timestamp': timestamp, 'webhook-signature': `v1,${signature}` }
+  for (const namespace of ['woken', '']) {
+    const options = { address, namespace, secret: 'key', build: 'shop/1', maxDuration: '1m', serve: [sleeper] } as const
+    const response = await pawl.handler(options)(new Request('http://127.0.0.1', { method: 'POST', headers, body }))
+    const expected = { type: 'pawl.wake.result', build: 'shop/1', namespace: namespace || 'default' }
+    assert.deepEqual(await response.json(), expected)
   }
 })

@@ -63,6 +63,8 @@ export class Connection {
   readonly credentials: Credentials
   /** The optional features that the cluster is known to support. */
   features: readonly string[] = []
+  /** The namespace that the cluster has confirmed. It stays empty if none is selected and the cluster has only one. */
+  reportedNamespace = ''
   private readonly nodes: Nodes
   /** The open requests, including those on draining connections. */
   private readonly senders = new Set<Sender>()
@@ -377,6 +379,7 @@ export class Connection {
     if (authorization) headers.authorization = authorization
     if (this.nodes.cluster) headers['pawl-cluster'] = this.nodes.cluster
     if (this.settings.namespace) headers['pawl-namespace'] = this.settings.namespace
+    else headers['pawl-namespace-aware'] = 'true'
     if (this.closed) throw new PawlError('closed', 'the client is closed')
     // The connection may have adopted another cluster since pickFor.
     if (this.needsConfirmation(target)) throw new PawlError('unreachable', 'the development server has restarted')
@@ -430,7 +433,8 @@ export class Connection {
   }
 
   private readHeaders(node: Node, headers: Headers): void {
-    const { 'pawl-cluster': cluster, 'pawl-leader': leader } = headers
+    const { 'pawl-cluster': cluster, 'pawl-leader': leader, 'pawl-namespace': namespace } = headers
+    if (typeof namespace === 'string') this.reportedNamespace = namespace
     if (typeof cluster === 'string') this.nodes.identify(node, cluster, isDevelopment(headers))
     if (typeof leader === 'string') this.nodes.learnLeader(leader)
   }

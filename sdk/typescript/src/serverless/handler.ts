@@ -90,8 +90,11 @@ function responder({ maxDuration, stepBudget, secret, ...options }: HandlerOptio
       }
       requireNode('a serverless worker')
       const invocation = new Invocation(duration, budget)
-      if (probe) await registerWithin(Math.min(connectMillis, Math.ceil(duration / 2)), { ...options, build })
+      let namespace = resolveNamespace(options.namespace)
+      const probeMillis = Math.min(connectMillis, Math.ceil(duration / 2))
+      if (probe) namespace = await registerWithin(probeMillis, { ...options, build })
       else result.progress = await invocation.run({ ...options, build, name: id }, disconnected)
+      if (namespace) result.namespace = namespace
     } catch (error) {
       status = error instanceof WakeError ? error.status : 500
       result.error = messageOf(error)
@@ -102,11 +105,13 @@ function responder({ maxDuration, stepBudget, secret, ...options }: HandlerOptio
   }
 }
 
-async function registerWithin(millis: number, options: WorkerOptions): Promise<void> {
+/** Returns the namespace of the registration, or an empty string if the cluster has only the default one. */
+async function registerWithin(millis: number, options: WorkerOptions): Promise<string> {
   const client = new Client(options)
   const signal = AbortSignal.timeout(millis)
   try {
     await register({ ...options, client, signal })
+    return client.connection.reportedNamespace
   } catch (error) {
     throw signal.aborted ? new WakeError(503, unreachable) : error
   } finally {

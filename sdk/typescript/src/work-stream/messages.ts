@@ -263,7 +263,7 @@ export type WorkStreamEvent =
   /** The functions are registered, and the stream is open. */
   | { type: 'ready' }
   /** A node has responded on a new stream, or the stream has ended. */
-  | { type: 'connection'; connected: boolean }
+  | { type: 'connection'; connected: boolean; namespace?: string }
   /** The id of the cluster that dispatches the tasks. */
   | { type: 'cluster'; id: string }
   /** The total time that a test cluster has skipped. */

@@ -93,7 +93,8 @@ async function serve(): Promise<PawlError | undefined> {
   }
   let connected = false
   const receive = (message: WorkResponse) => {
-    if (!connected) post([{ type: 'connection', connected: (connected = true) }])
+    if (!connected) post([{ type: 'connection', connected: true, namespace: connection.reportedNamespace }])
+    connected = true
     wasConnected = true
     workStream.receive(message)
     if (message.goElsewhere) workStream.closeStream()

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { Worker as Thread } from 'node:worker_threads'
-import { warner } from '../log.js'
+import { type Logger, warner } from '../log.js'
 import { Connection } from '../rpc/connection.js'
 import { PawlError } from '../rpc/error.js'
 import type { Catalog } from '../spec.js'
@@ -44,6 +44,7 @@ export class WorkerSession {
         if (event.type === 'cluster') connection.cluster = event.id
         else if (event.type === 'ready') this.markReady()
         else if (event.type === 'connection') {
+          if (event.namespace && !this.wasConnected) logNamespace(options.logger, config.name, event.namespace)
           this.connected = event.connected
           this.wasConnected ||= event.connected
         } else if (event.type === 'stopped') ended(event.error && new PawlError(event.error.code, event.error.message))
@@ -60,6 +61,13 @@ export class WorkerSession {
     await this.thread.terminate()
     this.markReady()
   }
+}
+
+/** The console writes `info` to standard output, which belongs to the program. This line uses standard error instead. */
+function logNamespace(logger: Logger, worker: string, namespace: string): void {
+  const line = `pawl: worker ${worker} serves namespace ${namespace}`
+  if (logger === console) process.stderr.write(`${line}\n`)
+  else logger.info(line)
 }
 
 function startThread(workerData: ThreadData): Thread {

@@ -7,14 +7,12 @@ import os
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any
 
-from pawl._client.client import Client
 from pawl._duration import Duration, to_seconds
 from pawl._errors import PawlError
 from pawl._replay.sampler import WORKER_EVENTS, Samplers
 from pawl._serverless.invocation import CONNECT_SECONDS, UNREACHABLE, Invocation, check_process
 from pawl._serverless.request import MAX_BODY_BYTES, WakeError, verify
 from pawl._threads import engine, log
-from pawl._transport.channel import Channel
 from pawl._worker.registration import Declaration, resolve_build
 from pawl._worker.worker import Worker
 
@@ -114,9 +112,13 @@ class _WakeEndpoint:
             check_process()
             invocation, worker = Invocation(duration, self._step_budget), self._new_worker(request.id)
             if request.probe:
-                await _register(worker, min(CONNECT_SECONDS, duration / 2))
+                namespace = await _register(worker, min(CONNECT_SECONDS, duration / 2))
             else:
-                result["progress"] = await invocation.run(worker._start(step_loop), disconnected)
+                service = worker._start(step_loop)
+                result["progress"] = await invocation.run(service, disconnected)
+                namespace = service.work_stream.channel.namespace
+            if namespace:
+                result["namespace"] = namespace
         except (WakeError, PawlError, TypeError, ValueError) as error:
             status, result["error"] = error.status if isinstance(error, WakeError) else 500, str(error)
             if "build" in result:  # Unauthenticated requests must not fill the log.
@@ -130,11 +132,12 @@ class _WakeEndpoint:
         return worker
 
 
-async def _register(worker: Worker, timeout: float) -> None:
-    link = (worker._client or Client())._link
-    channel = Channel(engine(), link.settings, link.timeout)
+async def _register(worker: Worker, timeout: float) -> str:
+    """Returns the namespace of the registration, or "" if the cluster has only the default one."""
+    channel = worker._new_channel()
     try:
         await asyncio.wait_for(worker._program().registration.send(channel), timeout)
+        return channel.namespace
     except TimeoutError:
         raise WakeError(503, UNREACHABLE) from None
     finally:

@@ -104,6 +104,7 @@ class Channel:
         self._cluster = ""  # The channel is pinned to the cluster that responded first.
         self._development = False  # The pinned cluster is a `pawl dev` server.
         self.features: set[str] = set()  # known to be supported
+        self.namespace = settings.namespace  # If none is selected, a cluster with several namespaces reports it.
         self.on_new_cluster: Callable[[], None] = lambda: None
         self._complained = -_COMPLAIN_EVERY_SECONDS
         self._closed = False
@@ -341,6 +342,8 @@ class Channel:
         headers = [(b"user-agent", _USER_AGENT)]
         if self.settings.namespace:
             headers.append((b"pawl-namespace", self.settings.namespace.encode()))
+        else:
+            headers.append((b"pawl-namespace-aware", b"true"))
         if self.settings.authorization:
             headers.append((b"authorization", self.settings.authorization))
         if self._cluster:
@@ -362,6 +365,8 @@ class Channel:
             error = cluster_error("unreachable", f"{node.host} has not responded for {limit:.1f} s", False)
         finally:
             stream.cancel()
+        if reported := stream.headers.get(b"pawl-namespace"):
+            self.namespace = reported.decode()
         if error is not None:
             raise self.note(node, error)
         self.nodes.heard(node, stream.headers.get(b"pawl-leader", b"").decode())

@@ -28,6 +28,7 @@ from pawl._replay.sampler import WORKER_EVENTS, Samplers
 from pawl._resources import ResourceOption, Resources
 from pawl._threads import Mailbox, engine, log, start_loop
 from pawl._transport.channel import Channel
+from pawl._transport.namespace import resolve_namespace
 from pawl._transport.nodes import Backoff
 from pawl._worker.attempt import TaskLogHandler
 from pawl._worker.health import listen, resolve_health_address, serve_health
@@ -97,6 +98,8 @@ class Worker:
         health_address: The HOST:PORT or :PORT at which the worker answers HTTP probes, or "" for none. `/readyz` passes
             while the worker is registered and connected. `/livez` fails only while it is blocked, and never because of
             the cluster. The default is PAWL_HEALTH_ADDR, except in a test sandbox. Serverless handlers ignore it.
+        namespace: The namespace that the worker serves, as in `Client`. The default is that of `client`, or else
+            PAWL_NAMESPACE. If you also pass `client`, both must select the same namespace.
 
     Raises:
         OSError: Starting the worker raises it if the health address is in use.
@@ -122,7 +125,9 @@ class Worker:
         step_domain: str = "",
         build: str | None = None,
         health_address: str | None = None,
+        namespace: str | None = None,
     ) -> None:
+        _check_namespace(namespace, client)
         _check_hooks(middleware := tuple(middleware), on_stall)
         if not isinstance(step_domain, str) or ":" in step_domain:
             raise ValueError(f"step_domain is {step_domain!r}; use a string without a colon")
@@ -134,6 +139,7 @@ class Worker:
         keep = (0 if eager_replay else None) if keep_time is None else to_seconds(keep_time)
         self._declarations = declarations
         self._client = client
+        self._namespace = namespace
         self._build = build
         self._health_address = health_address
         self._name = name[:_MAX_NAME]
@@ -225,10 +231,12 @@ class Worker:
                 "duplicate attempts; run the worker in a separate process without gevent"
             )
         program.options.name = self._name or f"{socket.gethostname()[: _MAX_NAME - 10]}:{os.getpid()}"
-        link = (self._client or Client())._link
-        channel = Channel(engine(), link.settings, link.timeout)
-        self._service = (Worker._launch_in_sandbox or Worker._launch)(self, program, channel)
+        self._service = (Worker._launch_in_sandbox or Worker._launch)(self, program, self._new_channel())
         return self._service
+
+    def _new_channel(self) -> Channel:
+        link = (self._client or Client(namespace=self._namespace))._link
+        return Channel(engine(), link.settings, link.timeout)
 
     def _launch(self, program: Program, channel: Channel) -> Service:
         address = self._health_address
@@ -242,6 +250,14 @@ class Worker:
             return None
         self._service.request_stop()
         return self._service
+
+
+def _check_namespace(namespace: str | None, client: Client | AsyncClient | None) -> None:
+    if namespace is None:
+        return
+    resolve_namespace(namespace)
+    if client is not None and (selected := client._link.settings.namespace) != namespace:
+        raise ValueError(f"namespace is {namespace!r}, but the client selects {selected!r}; set it only on the client")
 
 
 def _check_hooks(middleware: Iterable[Middleware], on_stall: Callable[[Stall], object] | None) -> None:
@@ -392,9 +408,8 @@ class Service:
                     await self.program.registration.send(self._channel)
                     registered = True
                     names = ", ".join(sorted([*self.work_stream.functions, *self.work_stream.steps]))
-                    log.info(
-                        "serving %s for %s", names, ", ".join(host for host, _ in self._channel.settings.addresses)
-                    )
+                    hosts = ", ".join(host for host, _ in self._channel.settings.addresses)
+                    log.info("serving %s for %s in namespace %s", names, hosts, self._channel.namespace or "default")
                 await self._serve_stream()
             except ClusterError as error:
                 if time.monotonic() - began > _ACCEPTED_SECONDS:
