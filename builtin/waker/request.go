@@ -28,6 +28,8 @@ type result struct {
 	Build    string `json:"build"`
 	Progress int64  `json:"progress"`
 	Error    string `json:"error"`
+	// Namespace is empty if the cluster has only one namespace, or if the handler's SDK is 0.6.0 or earlier.
+	Namespace string `json:"namespace"`
 }
 
 // noResultError reports a request that ended without the response of a Pawl handler.
@@ -83,6 +85,9 @@ func (w *Waker) send(ctx context.Context, sink, id string, req request) (progres
 		return false, errors.New("the endpoint has no build; deploy it with PAWL_BUILD=" + req.Build)
 	case res.Build != req.Build:
 		return false, otherBuildError{quote(res.Build), req.Build}
+	case res.Namespace != "" && res.Namespace != w.config.Namespace:
+		return false, fmt.Errorf("the endpoint serves the namespace %s, but this build is in %s; use a URL of this namespace's deployment, "+
+			"or correct the endpoint's PAWL_NAMESPACE and token", quote(res.Namespace), w.config.Namespace)
 	}
 	return res.Progress > 0, nil
 }

@@ -45,6 +45,8 @@ type Status struct {
 
 // Config holds the dependencies of a Waker.
 type Config struct {
+	// Namespace is the name of the namespace that owns the builds.
+	Namespace string
 	// Invoke sends a signed request, and returns the status and the body of the response.
 	Invoke func(ctx context.Context, sink, id string, body []byte) (int, []byte, error)
 	// Streams returns the connections of a build's workers on all nodes.

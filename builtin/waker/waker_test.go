@@ -33,6 +33,7 @@ func withWaker(t *testing.T, test func(t *testing.T, f *fixture)) {
 	synctest.Test(t, func(t *testing.T) {
 		f, start := &fixture{t: t, queue: Queue{Name: "q"}}, time.Now()
 		f.Waker = New(Config{
+			Namespace: "default",
 			Log: slog.New(slog.DiscardHandler), Streams: func(string) []Stream { return f.streams },
 			Invoke: func(ctx context.Context, _, id string, _ []byte) (int, []byte, error) {
 				f.mu.Lock()
@@ -203,6 +204,8 @@ func TestProbeRefusesOtherServersAndBuilds(t *testing.T) {
 		`{"error":"confidential"}`:                     "without the response of a Pawl handler",
 		`{"type":"pawl.wake.result"}`:                  "PAWL_BUILD=shop/1",
 		`{"type":"pawl.wake.result","build":"shop/2"}`: "runs the build shop/2",
+
+		`{"type":"pawl.wake.result","build":"shop/1","namespace":"staging"}`: "serves the namespace staging, but this build is in default",
 	} {
 		withWaker(t, func(t *testing.T, f *fixture) {
 			f.response = response

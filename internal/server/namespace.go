@@ -78,8 +78,9 @@ func (s *namespaceSet) name(number fsm.Namespace) string {
 
 func (s *namespaceSet) newServices(number fsm.Namespace) *namespaceServices {
 	n, log, policy, consumerGroup := s.node, s.node.log, s.policy, s.node.parts.Cluster
+	name := fsm.DefaultNamespaceName
 	if number != fsm.DefaultNamespace {
-		name := s.name(number)
+		name = s.name(number)
 		log, consumerGroup = log.With("namespace", name), consumerGroup+"-"+name
 		policy = policy.ForNamespace(name, func(a netip.Addr) bool { return s.mayReach(number, a) })
 	}
@@ -91,7 +92,9 @@ func (s *namespaceSet) newServices(number fsm.Namespace) *namespaceServices {
 	x.notifier = builtin.NewNotifier(views, proposer, func(ctx context.Context, v fsm.View, sink string, notice *fsm.Notice) error {
 		return n.tell(ctx, x.broker, v, sink, notice)
 	}, log)
-	x.waker = waker.New(waker.Config{Invoke: x.broker.Invoke, Log: log, Streams: func(build string) []waker.Stream { return n.buildStreams(number, build) }})
+	x.waker = waker.New(waker.Config{
+		Namespace: name, Invoke: x.broker.Invoke, Log: log, Streams: func(build string) []waker.Stream { return n.buildStreams(number, build) },
+	})
 	for _, k := range []builtin.Kind{
 		builtin.Scripts(n.pool, views, log),
 		builtin.HTTP(x.calls, views),
