@@ -26,7 +26,17 @@ from pawl._calls import (
 from pawl._client.client import AsyncClient, Client
 from pawl._client.compensations import RemainingCompensation
 from pawl._client.execution import AsyncExecution, Execution
-from pawl._client.records import Change, Chunk, ExecutionInfo, Remedy, ScheduleInfo, TaskInfo, UncertainCall, WaitReason
+from pawl._client.records import (
+    Change,
+    Chunk,
+    ExecutionInfo,
+    MissingCompensation,
+    Remedy,
+    ScheduleInfo,
+    TaskInfo,
+    UncertainCall,
+    WaitReason,
+)
 from pawl._context import context
 from pawl._durable import durable
 from pawl._effects import RemainingEffect
@@ -98,7 +108,8 @@ __all__ = [
     "CallbackFuture",
     "Canceled", "Change", "Chunk", "Client", "ClusterError", "Conflict", "Cron", "Dropped", "Endpoint", "EntityRef",
     "Event", "Execution", "ExecutionFailed", "ExecutionInfo", "Failure", "Finding", "Function", "Future", "InlineStep",
-    "LeaseLost", "Misconfigured", "NoNamespace", "NotFound", "Overloaded", "PawlError", "PayloadError", "PayloadKeys",
+    "LeaseLost", "Misconfigured", "MissingCompensation", "NoNamespace", "NotFound", "Overloaded", "PawlError",
+    "PayloadError", "PayloadKeys",
     "PermissionDenied", "PlannedCall", "QuotaExceeded", "RemainingCompensation", "RemainingEffect", "Remedy",
     "Remote", "RepairGroup", "RepairPlan", "Replay", "ReplayCall", "Request",
     "RequestType", "Retries", "RetryAfter", "ScheduleInfo", "Sealed", "Signal", "Snooze", "Stall", "Step", "StepFailed",

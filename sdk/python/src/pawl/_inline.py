@@ -12,14 +12,13 @@ from types import FrameType
 from typing import Any, Literal, TypedDict, TypeVar, Unpack, overload
 
 from pawl._duration import Duration
-from pawl._errors import PayloadError
 from pawl._origin import Origin
 from pawl._payload import encode
 from pawl._replay.branches import Branch, current_branch
 from pawl._replay.invocation import current_invocation
 from pawl._replay.records import Call, Closure
 from pawl._step_defaults import Retries
-from pawl._targets import Step, Target, _declare
+from pawl._targets import Step, Target, _declare, compensation_problem
 from pawl._worker.attempt import attempt
 from pawl.api.v1.execution_pb2 import StartExecutionRequest
 
@@ -103,20 +102,8 @@ class InlineStep(Step[..., Any, T]):
         context.run(current_branch.set, None)
         context.run(current_invocation.set, None)
         call.closure, call.ref_tag = Closure(args[0], context), self._ref_tag
-        call.refusal = call.refusal or self._compensation_problem(call.input)
+        call.refusal = call.refusal or compensation_problem(self.name, self.compensation, call.input)
         return call
-
-    def _compensation_problem(self, input: str) -> str:
-        """Returns the reason why the declared compensation could not run with the input, or the empty string."""
-        if not isinstance(undo := self.compensation, Step):
-            return ""
-        try:
-            if unknown := undo._signature.unknown_keys(input):
-                raise PayloadError(f"it has no parameter {', '.join(unknown)}")
-            undo._signature.arguments(input)
-        except PayloadError as error:
-            return f"the input of {self.name} does not fit its compensation {undo.name}: {error}"
-        return ""
 
 
 class _CallSite(Origin):

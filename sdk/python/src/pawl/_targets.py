@@ -82,7 +82,8 @@ declared_requests: dict[str, dict[str, bool]] = {}  # the option starts, by func
 request_tools: dict[tuple[str, str], ToolDeclaration] = {}  # by function name and request name
 request_types: dict[tuple[str, str], tuple[Decoder, Decoder]] = {}  # the payload and the reply, by the same key
 declared_entities: dict[type, dict[str, Function[..., Any, Any]]] = {}  # the methods of each class, by name
-compensated_steps: dict[str, dict[str, Step[..., Any, Any]]] = {}  # by the compensation's name and the step's name
+# The own and remote steps that declare a compensation, by the compensation's name and the step's name.
+compensated_steps: dict[str, dict[str, Step[..., Any, Any] | Remote[Any]]] = {}
 # Each callback declares the steps for the tools that an agent has gained since its creation.
 late_declarations: dict[str, Callable[[], object]] = {}
 
@@ -263,6 +264,15 @@ class Target(Startable[P, T]):
             advice = "use a function or a method of the same pawl.ref, without options"
             raise TypeError(f"{self.name}: compensation is {undo!r}; {advice}")
         self._check_same_arguments(undo)
+
+    def _check_compensation(self, compensation: Target[..., Any]) -> None:
+        if self._read_only:
+            raise ValueError(f"{self.name}: a read_only step has no effect to undo, so it cannot have a compensation")
+        if not isinstance(compensation, Target) or compensation._kind != STEP:
+            raise TypeError(f"{self.name}: compensation is {compensation!r}; it must be a step")
+        if compensation._inline:
+            raise TypeError(f"the inline step {compensation.name} cannot be a compensation; use @pawl.step")
+        self._check_same_arguments(compensation)
 
     def _check_same_arguments(self, undo: Target[..., Any]) -> None:
         if (body := self._local_body()) is None or (undo_body := undo._local_body()) is None:
@@ -522,15 +532,6 @@ class Step(_Declaration[P, T], Generic[P, R, T]):
             advice = "name its first parameter self, without an annotation"
             raise TypeError(f"{error}; if {self._origin} is an instance method, {advice}") from None
 
-    def _check_compensation(self, compensation: Target[..., Any]) -> None:
-        if self._read_only:
-            raise ValueError(f"{self.name}: a read_only step has no effect to undo, so it cannot have a compensation")
-        if not isinstance(compensation, Target) or compensation._kind != STEP:
-            raise TypeError(f"{self.name}: compensation is {compensation!r}; it must be a step")
-        if compensation._inline:
-            raise TypeError(f"the inline step {compensation.name} cannot be a compensation; use @pawl.step")
-        self._check_same_arguments(compensation)
-
     def _new_call(self, branch: Branch, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Call:
         call = super()._new_call(branch, args, kwargs)
         call.compensated_by = self.compensation.name if self.compensation else ""
@@ -682,18 +683,50 @@ class Remote(Target[..., T]):
     """A target that another program serves. It takes keyword arguments, or one positional value."""
 
     _foreign = True
+    _transactional = False
 
     def __init__(
-        self, kind: CallKind, name: str, returns: Any, version: int = 0, wraps: bool = True, read_only: bool = False
+        self,
+        kind: CallKind,
+        name: str,
+        returns: Any,
+        version: int = 0,
+        wraps: bool = True,
+        read_only: bool = False,
+        compensation: Target[..., Any] | None = None,
     ) -> None:
         self._kind, self.name, self._returns, self.version, self._wraps = kind, name, returns, version, wraps
-        self._read_only = read_only
+        self._read_only, self._compensation = read_only, compensation
+        if compensation is not None:
+            self._check_compensation(compensation)
+            for undo in (compensation.name, *compensation.was):
+                compensated_steps.setdefault(undo, {}).setdefault(name, self)  # An own step of this name runs instead.
         declare_remote(kind, name)
 
     def __call__(self, /, *args: Any, **kwargs: Any) -> T:
         """In a def function, makes the call and returns its result."""
         result: T = self._call(args, kwargs)
         return result
+
+    def _new_call(self, branch: Branch, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Call:
+        call = super()._new_call(branch, args, kwargs)
+        if (undo := self._compensation) is not None:
+            call.compensated_by = undo.name
+            call.refusal = call.refusal or undo._refusal() or compensation_problem(self.name, undo, call.input)
+        return call
+
+
+def compensation_problem(step: str, undo: Target[..., Any] | None, input: str) -> str:
+    """Returns the reason why a compensation could not run with the input of a step, or the empty string."""
+    if not isinstance(undo, Step):
+        return ""
+    try:
+        if unknown := undo._signature.unknown_keys(input):
+            raise PayloadError(f"it has no parameter {', '.join(unknown)}")
+        undo._signature.arguments(input)
+    except PayloadError as error:
+        return f"the input of {step} does not fit its compensation {undo.name}: {error}"
+    return ""
 
 
 def _declare(declaration: Any) -> Any:
@@ -897,18 +930,29 @@ def function(
 
 
 @overload
-def remote_step(name: str, returns: type[T], *, read_only: bool = False) -> Remote[T]: ...
+def remote_step(
+    name: str, returns: type[T], *, read_only: bool = False, compensation: Target[..., Any] | None = None
+) -> Remote[T]: ...
 @overload
-def remote_step(name: str, returns: Any = ..., *, read_only: bool = False) -> Remote[Any]: ...
-def remote_step(name: str, returns: Any = Any, *, read_only: bool = False) -> Remote[Any]:
+def remote_step(
+    name: str, returns: Any = ..., *, read_only: bool = False, compensation: Target[..., Any] | None = None
+) -> Remote[Any]: ...
+def remote_step(
+    name: str, returns: Any = Any, *, read_only: bool = False, compensation: Target[..., Any] | None = None
+) -> Remote[Any]:
     """Refers to a step that another program serves, in any language.
 
     Args:
         name: The name of the task type.
         returns: The type to decode the result into. The default is plain JSON.
         read_only: Whether the step only reads, as in `step`.
+        compensation: A remote or an own step that undoes this one, as in `step`. Repeat the compensation that the
+            other program declares, because Pawl runs only the caller's.
+
+    Raises:
+        TypeError, ValueError: The compensation is not a step, or is combined with read_only.
     """
-    return Remote(STEP, name, returns, read_only=read_only)
+    return Remote(STEP, name, returns, read_only=read_only, compensation=compensation)
 
 
 @overload

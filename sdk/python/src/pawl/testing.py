@@ -50,6 +50,7 @@ from pawl._worker.middleware import Middleware
 from pawl._worker.registration import Declaration, Registration, bind_methods, collect, expand
 from pawl._worker.stall import Stall
 from pawl._worker.worker import Program, Service, Worker
+from pawl.api.v1.build_pb2 import DeleteBuildRequest, PromoteBuildRequest
 from pawl.api.v1.function_pb2 import RegisterFunctionRequest
 
 __all__ = ["Mock", "Outcome", "Sandbox", "SandboxError", "StepEnvironment"]
@@ -189,6 +190,7 @@ class Sandbox:
         self._worker._options.resources = self._direct_calls._resources
         self._own: Service | None = None  # the current run of the sandbox's worker
         self._applications: list[Service] = []  # the runs of the application's workers
+        self._own_queues: set[str] = set()  # the queues that the sandbox's worker has served
         self._set_order = SetOrder()
         self._samplers = Samplers(TEST_EVENTS, watches_cancellations=True)
         self._injector: Injector | None = None  # set during a run of explore
@@ -494,6 +496,8 @@ class Sandbox:
                 self._own = None
                 self._control("/crashed", worker=own.work_stream.name)
             if queues:
+                self._delete_stopped_applications(queues)
+                self._own_queues |= queues
                 steps, functions = collect(declarations)
                 options = replace(self._worker._options)
                 bind_methods(declarations, options.resources, required=False)
@@ -502,6 +506,15 @@ class Sandbox:
                 )
                 self._own = self._worker._start(loop)
                 self._own.log_failure()
+
+    def _delete_stopped_applications(self, queues: set[str]) -> None:
+        """Lets the sandbox's worker take over queues. A named application keeps its work after its workers stop."""
+        programs = [service.program for service in self._applications]
+        names = {p.options.application for p in programs if not queues.isdisjoint([*p.steps, *p.functions])}
+        running = {service.program.options.application for service in self._services()}
+        for name in names - running - {""}:
+            with suppress(NotFound):
+                self.client.call(DeleteBuildRequest(name=name))
 
     def _launch(self, worker: Worker, program: Program, channel: Channel) -> Service:
         """Starts any worker of this process, and instruments it if it connects to the sandbox."""
@@ -530,7 +543,11 @@ class Sandbox:
                 build=options.build,
                 step_domain=options.step_domain,
                 domain=options.domain,
+                application=options.application,
             ).send_with(self.client)
+            takes_over = not options.domain and not self._own_queues.isdisjoint([*program.steps, *program.functions])
+            if options.application and takes_over:  # The cluster treats the sandbox's worker as another program.
+                self.client.call(PromoteBuildRequest(name=options.application, take=True))
             program.registration = Registration(())
             service = worker._launch(program, channel)
             if worker is not self._worker:

@@ -52,6 +52,21 @@ class UncertainCall:
 
 
 @dataclass(frozen=True)
+class MissingCompensation:
+    """A remote call that has no compensation, although the owner of its step declares one.
+
+    Attributes:
+        ref: The reference name of the call.
+        step: The name of the remote step.
+        compensation: The name of the owner's compensation, which Pawl does not run for this call.
+    """
+
+    ref: str
+    step: str
+    compensation: str
+
+
+@dataclass(frozen=True)
 class ExecutionInfo:
     """An execution. The payloads are the stored objects, and are empty in search results."""
 
@@ -100,6 +115,10 @@ class ExecutionInfo:
     """Whether the status is TERMINATED because of a cancellation, and no compensation has failed or remains."""
     caught_cancellations: int = field(default=0, compare=False)
     """The number of cancellations after which a forward-only function has made an unshielded call, or has returned."""
+    application: str = field(default="", compare=False)
+    """The named application that runs the function. It is empty until one of its workers has received the function."""
+    missing_compensations: tuple[MissingCompensation, ...] = field(default=(), compare=False)
+    """Up to 100 remote calls that are not undone. It is set once the execution is canceled, compensates or fails."""
 
     @classmethod
     def _of(cls, x: execution_pb2.Execution) -> Self:
@@ -130,6 +149,8 @@ class ExecutionInfo:
             x.stalled_at,
             x.canceled,
             x.caught_cancellations,
+            x.application,
+            tuple(MissingCompensation(call.ref, call.step, call.compensation) for call in x.missing_compensations),
         )
 
 

@@ -13,7 +13,7 @@ from pawl._replay.sampler import WORKER_EVENTS, Samplers
 from pawl._serverless.invocation import CONNECT_SECONDS, UNREACHABLE, Invocation, check_process
 from pawl._serverless.request import MAX_BODY_BYTES, WakeError, verify
 from pawl._threads import engine, log
-from pawl._worker.registration import Declaration, resolve_build
+from pawl._worker.registration import Declaration, resolve_build, split_build
 from pawl._worker.worker import Worker
 
 # The invocation decides when to interrupt steps, so the worker's own timeout must never pass.
@@ -107,6 +107,9 @@ class _WakeEndpoint:
         try:
             request = verify(self._secret or os.environ.get("PAWL_WAKE_SECRET", ""), headers, body)
             result["build"] = resolve_build(self._options.get("build"))
+            if application := split_build(result["build"])[1]:
+                advice = f"set PAWL_BUILD={application}/ID"
+                raise ValueError(f"a serverless handler needs a build with an id, but has {application!r}; {advice}")
             if not request.build or request.build != result["build"]:
                 raise WakeError(409, "the request is for another build")
             check_process()

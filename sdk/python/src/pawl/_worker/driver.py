@@ -24,6 +24,7 @@ from pawl._transport.namespace import with_namespace_flag
 from pawl._worker.attempt import Attempt
 from pawl._worker.job import Completion, Job, StepCode, Verdict
 from pawl._worker.stall import Stall
+from pawl._worker.warnings import warn_once
 from pawl.api.v1.function_pb2 import AdvanceResult, CallReceipt, Journal, ReadReport, RecordedCall
 from pawl.api.v1.worker_pb2 import FailReport, ProgressReport, Report, ReportResult
 
@@ -397,6 +398,8 @@ class Driver:
             call = self._sent[index]
             if (record := machine.journal.open.get(call.ref)) is not None:
                 record.id = receipt.id
+            if warning := receipt.warning:
+                warn_once(warning)
             if call.local and (task_id := receipt.task_id):
                 self._start_step(call, task_id, receipt, request.first_sent)
         if outcome.released:

@@ -12,17 +12,17 @@ from pawl._client.client import Client, default_client
 from pawl._errors import ClusterError, Conflict, cluster_error
 from pawl._payload_type import payload_fields
 from pawl._replay.invocation import Code
-from pawl._replay.records import MESSAGE_ORDERS, PROTOCOL
+from pawl._replay.records import MESSAGE_ORDERS, PROTOCOL, STEP
 from pawl._resources import Resources
 from pawl._step_defaults import shortest_timeout
-from pawl._targets import Function, Step, declared, declared_entities, request_types
+from pawl._targets import Function, Step, declared, declared_entities, is_remote, request_types
 from pawl._threads import log, run_to_end
 from pawl._transport.channel import ENABLE_SECONDS, Channel
 from pawl._transport.nodes import Backoff
 from pawl._worker.job import StepCode
 from pawl._worker.outer_decorator import warn_of_outer_decorator
 from pawl.api.v1 import function_pb2 as pb
-from pawl.api.v1.build_pb2 import RegisterBuildRequest
+from pawl.api.v1.build_pb2 import RegisterApplicationRequest, RegisterBuildRequest
 from pawl.api.v1.cluster_pb2 import ClusterStatusRequest
 
 Declaration = Step[..., Any, Any] | Function[..., Any, Any]
@@ -30,7 +30,9 @@ Declaration = Step[..., Any, Any] | Function[..., Any, Any]
 _MAX_STEPS = 256  # in one request
 
 
-def register(*declarations: Declaration | type, client: Client | None = None, build: str | None = None) -> None:
+def register(
+    *declarations: Declaration | type, client: Client | None = None, build: str | None = None, prune: bool = False
+) -> None:
     """Registers functions, their triggers and the defaults of steps, without serving them.
 
     A worker does this at its start. Call it from a deployment job if workers lack the permission to change triggers.
@@ -38,26 +40,46 @@ def register(*declarations: Declaration | type, client: Client | None = None, bu
     Args:
         *declarations: The steps, functions and entity classes. The default is all that are declared.
         client: The client to use. The default comes from the environment.
-        build: Store the declarations in this build, as in `Worker`. The default is PAWL_BUILD.
+        build: The name of the application, or the build that stores the declarations, as in `Worker`. The default is
+            PAWL_BUILD.
+        prune: Whether the declarations are the whole application. The call then removes the application's other
+            functions, steps and triggers, and logs each as a warning. It needs a name without an id, such as "shop".
 
     Raises:
-        TypeError, ValueError: A declaration is invalid, or there is none.
+        TypeError, ValueError: An option or a declaration is invalid, or there is no declaration.
         PermissionDenied: The caller may not change a trigger or a step's defaults.
         ClusterError: The cluster rejects a declaration, or needs an upgrade.
     """
     if not (items := expand(declarations)):
         raise ValueError("no step or function is declared; import the modules that declare them first")
     collect(items)
-    Registration(items, strict=True, build=resolve_build(build)).send_with(client or default_client())
+    pinned, application = split_build(resolve_build(build))
+    if not isinstance(prune, bool):
+        raise TypeError(f"prune is {prune!r}; use True or False")
+    if prune and pinned:
+        raise ValueError(f"prune does not apply to the pinned build {pinned!r}; promote the build instead")
+    if prune and not application:
+        raise ValueError('prune needs the name of the application; set PAWL_BUILD=shop, or pass build="shop"')
+    registration = Registration(items, strict=True, build=pinned, application=application, prune=prune)
+    registration.send_with(client or default_client())
+
+
+def split_build(value: str) -> tuple[str, str]:
+    """Returns the pinned build and the named application that a build option selects. At most one is not empty."""
+    return (value, "") if "/" in value else ("", value)
 
 
 def resolve_build(build: str | None, domain: str = "") -> str:
-    """Returns the build option or its default. The cluster validates the name."""
-    if build is None:
-        build = os.environ.get("PAWL_BUILD", "")
-    if not isinstance(build, str):
-        raise TypeError(f'build is {build!r}; use a string such as "shop/4f2a"')
-    if build and domain:
+    """Returns the build option or its default. The cluster validates the name.
+
+    PAWL_BUILD overrides the option only if it is a build of the application that the option names.
+    """
+    if build is not None and not isinstance(build, str):
+        raise TypeError(f'build is {build!r}; use a string such as "shop" or "shop/4f2a"')
+    variable = os.environ.get("PAWL_BUILD", "")
+    if build is None or (build and "/" not in build and variable.startswith(f"{build}/")):
+        build = variable
+    if "/" in build and domain:
         advice = 'remove the domain, or unset PAWL_BUILD or pass build=""'
         raise ValueError(f"a worker cannot have both the build {build!r} and the domain {domain!r}; {advice}")
     return build
@@ -125,8 +147,11 @@ class Registration:
         build: str = "",
         step_domain: str = "",
         domain: str = "",
+        application: str = "",
+        prune: bool = False,
     ) -> None:
         self._build, self._step_domain = build, step_domain
+        self._application, self._prune = application, prune
         self._strict, self._domain = strict, domain
         self._steps: list[tuple[str, Step[..., Any, Any]]] = []
         self._functions: list[tuple[Function[..., Any, Any], pb.RegisterFunctionRequest]] = []
@@ -137,6 +162,7 @@ class Registration:
                 continue
             request = pb.RegisterFunctionRequest(protocol=PROTOCOL, triggers=item._trigger_list(), domain=domain)
             request.MergeFrom(item._registration())
+            request.application = application
             item._add_tools(request)
             _add_fields(request, item)
             if not triggers:
@@ -148,8 +174,9 @@ class Registration:
 
     async def send(self, channel: Channel) -> None:
         """Runs on the I/O thread, and can be repeated. Steps come first, because a trigger may fire immediately."""
+        await self.send_name(channel)
         if self._build:
-            return await self._send_build(channel)
+            return
         for first in range(0, len(self._steps), _MAX_STEPS):
             await self._send_steps(channel, dict(self._steps[first : first + _MAX_STEPS]))
         for function, request in self._functions:
@@ -163,6 +190,30 @@ class Registration:
                 if error.code in ("invalid_definition", "malformed", "conflict"):
                     error.message = f"{function._origin}: {error.message}"
                 raise
+
+    async def send_name(self, channel: Channel) -> None:
+        """Registers the pinned build or the named application, if there is one."""
+        if self._build:
+            await self._send_build(channel)
+        elif self._application:
+            await self._send_application(channel)
+
+    async def _send_application(self, channel: Channel) -> None:
+        request = RegisterApplicationRequest(name=self._application, prune=self._prune)
+        if not self._domain:  # A worker with a domain owns no name.
+            request.functions.extend(function for _, function in self._functions)
+            request.steps.extend(name for name, _ in self._steps)
+            request.shared_steps.extend(name for name, step in self._steps if step._shared)
+        try:
+            await channel.require("applications")
+            response = await channel.call(request)
+        except ClusterError as error:
+            error.message = f"register application {self._application}: {error.message}"
+            raise
+        for warning in response.warnings:
+            log.warning("%s", warning)
+        for name in response.removed:  # Python prints no lower level unless the program configures logging.
+            log.warning("application %s: removed %s", self._application, name)
 
     async def _send_build(self, channel: Channel) -> None:
         request = RegisterBuildRequest(name=self._build, functions=[function for _, function in self._functions])
@@ -183,7 +234,7 @@ class Registration:
 
     async def _send_steps(self, channel: Channel, steps: dict[str, Step[..., Any, Any]]) -> None:
         program = min((function.name for function, _ in self._functions), default="")
-        request = pb.RegisterStepsRequest(domain=self._domain, program=program)
+        request = pb.RegisterStepsRequest(domain=self._domain, program=program, application=self._application)
         for name, step in steps.items():  # A step without options removes the defaults of earlier code.
             request.steps.append(_step_message(name, step))
         if has_options := any(step._defaults.ByteSize() for step in steps.values()):
@@ -236,6 +287,8 @@ class Registration:
 def _step_message(name: str, step: Step[..., Any, Any]) -> pb.StepDefaults:
     message = pb.StepDefaults(name=name, fields=payload_fields(step._signature.input, step._signature.result))
     message.MergeFrom(step._defaults)
+    message.compensation = "" if step.compensation is None else step.compensation.name
+    message.also_remote = is_remote(name, [STEP])
     return message
 
 

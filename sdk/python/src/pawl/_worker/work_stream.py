@@ -85,7 +85,8 @@ class Options:
     middleware: tuple[Middleware, ...] = ()
     on_stall: Callable[[Stall], None] = _ignore
     step_domain: str = ""
-    build: str = ""
+    build: str = ""  # a pinned build
+    application: str = ""  # the name of an application that is not pinned
     reuse_closures: bool = True  # If false, every attempt of an inline step replays its function.
     # Hooks of the test kit, which run on the I/O thread.
     check_replay: bool = False
@@ -201,6 +202,7 @@ class WorkStream:
             stream=self._streams,
             queues=self.options.queues(self.steps, self.functions),
             shared_steps=[name for name, code in self.steps.items() if code.shared],
+            application=self.options.application,
             return_others=True,
             lease_millis=15_000 if lease is None else round(lease * 1000),
             lease_overrides=bool(lease),

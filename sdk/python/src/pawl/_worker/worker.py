@@ -34,8 +34,17 @@ from pawl._worker.attempt import TaskLogHandler
 from pawl._worker.health import listen, resolve_health_address, serve_health
 from pawl._worker.job import StepCode
 from pawl._worker.middleware import Middleware
-from pawl._worker.registration import Declaration, Registration, bind_methods, collect, expand, resolve_build
+from pawl._worker.registration import (
+    Declaration,
+    Registration,
+    bind_methods,
+    collect,
+    expand,
+    resolve_build,
+    split_build,
+)
 from pawl._worker.stall import Stall, in_background
+from pawl._worker.warnings import warn_of_remote_declarations
 from pawl._worker.work_stream import MAX_LEASES, Options, WorkStream
 from pawl.api.v1.worker_pb2 import WorkRequest, WorkResponse
 
@@ -93,8 +102,11 @@ class Worker:
         on_stall: A def function that receives each `Stall` on a background thread. Its exceptions are logged.
         step_domain: A domain in which the worker also serves its steps, such as the host name. A step can return
             `attempt().step_domain`, so that the function can run later steps there with `options(domain=...)`.
-        build: The worker's build, such as "shop/4f2a", or "" for none. An execution and its steps stay on their build,
-            which gets new executions after `pawl build promote`. The default is PAWL_BUILD, except in a test sandbox.
+        build: The name of the application, such as "shop", a pinned build, such as "shop/4f2a", or "" for neither.
+            A name keeps the application's own steps and entities on its workers, and pins nothing. With a build, an
+            execution and its steps stay on that build, which gets new executions after `pawl build promote`.
+            The default is PAWL_BUILD. PAWL_BUILD=shop/4f2a also overrides the name "shop". A test sandbox ignores
+            the variable.
         health_address: The HOST:PORT or :PORT at which the worker answers HTTP probes, or "" for none. `/readyz` passes
             while the worker is registered and connected. `/livez` fails only while it is blocked, and never because of
             the cluster. The default is PAWL_HEALTH_ADDR, except in a test sandbox. Serverless handlers ignore it.
@@ -202,10 +214,12 @@ class Worker:
         declarations = expand(self._declarations)
         steps, functions = collect(declarations)
         bind_methods(declarations, self._options.resources, required=True)
-        options = replace(self._options, build=resolve_build(self._build, self._options.domain))
+        build, application = split_build(resolve_build(self._build, self._options.domain))
+        options = replace(self._options, build=build, application=application)
         registration = Registration(
-            declarations, build=options.build, step_domain=options.step_domain, domain=options.domain
+            declarations, build=build, step_domain=options.step_domain, domain=options.domain, application=application
         )
+        warn_of_remote_declarations(steps)
         return Program(declarations, steps, functions, registration, options)
 
     def _start(self, loop: asyncio.AbstractEventLoop | None) -> Service:
@@ -402,19 +416,22 @@ class Service:
         """Registers the program, and opens one stream after another. It ends only with an error."""
         backoff, healthy, registered = Backoff(0.02, 2), time.monotonic(), False
         while True:
-            began = time.monotonic()
+            began, registering = time.monotonic(), True
             try:
-                if not registered:
+                if registered:  # A cluster that was restored from a backup may lack the build or the application.
+                    await self.program.registration.send_name(self._channel)
+                else:
                     await self.program.registration.send(self._channel)
                     registered = True
                     names = ", ".join(sorted([*self.work_stream.functions, *self.work_stream.steps]))
                     hosts = ", ".join(host for host, _ in self._channel.settings.addresses)
                     log.info("serving %s for %s in namespace %s", names, hosts, self._channel.namespace or "default")
+                registering = False
                 await self._serve_stream()
             except ClusterError as error:
                 if time.monotonic() - began > _ACCEPTED_SECONDS:
                     self._refused_since = self._inconclusive_since = 0
-                if not await self._tolerates(error, registering=not registered):
+                if not await self._tolerates(error, registering):
                     error.definite = True
                     raise
                 self._channel.complain(
@@ -423,8 +440,6 @@ class Service:
             if time.monotonic() - began > _CLOSE_SECONDS:
                 backoff.reset()
                 healthy = time.monotonic()
-            if self.program.options.build:  # A cluster that was restored from a backup may lack the build.
-                registered = False
             await asyncio.sleep(backoff.next())
 
     async def _serve_stream(self) -> None:
