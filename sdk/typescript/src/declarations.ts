@@ -321,7 +321,8 @@ export interface RemoteOptions<Out> {
 }
 
 /**
- * Refers to a step that another program serves.
+ * Refers to a step that another program serves. Repeat the `compensation` that the other program declares, as a remote
+ * or an own step, because Pawl runs only the caller's.
  *
  * @param name - The name of the step in that program.
  * @throws `TypeError` if the name or an option is invalid.

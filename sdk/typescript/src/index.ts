@@ -23,7 +23,7 @@ export type { ApplyOptions, BulkOptions, ClientOptions, SearchOptions, StartOpti
 export { type Execution, ExecutionFailed, type OperationOptions, type SignalOptions } from './client/execution.js'
 export type { Change, Chunk } from './client/follow.js'
 export type { RemainingCompensation } from './client/compensations.js'
-export type { ExecutionInfo, Status, TaskInfo, TaskStatus, UncertainCall } from './client/info.js'
+export type { ExecutionInfo, MissingCompensation, Status, TaskInfo, TaskStatus, UncertainCall } from './client/info.js'
 export type { Remedy, Resolution } from './client/remedies.js'
 export type { ParkedCalls, RepairOptions, RerunOptions, RestartOptions } from './client/repairs.js'
 export type { RetryOptions, UpgradeOptions } from './client/repairs.js'

@@ -14,6 +14,21 @@ export const silent: Logger = { debug: ignore, info: ignore, warn: ignore, error
 /** Limits the SDK's warnings, so that a failing step cannot flood the log. */
 const warningsPerSecond = 20
 
+/** The number of texts that warnOnce stores for each logger. Beyond it, the oldest warning can be logged again. */
+const maxLoggedWarnings = 1024
+/** The texts belong to the logger, because a serverless handler starts a worker for each invocation. */
+const loggedWarnings = new WeakMap<Logger, Set<string>>()
+
+/** Logs a warning of the SDK, unless the logger has already received the same text. */
+export function warnOnce(logger: Logger, message: string): void {
+  const logged = loggedWarnings.get(logger) ?? new Set()
+  if (logged.has(message)) return
+  loggedWarnings.set(logger, logged.add(message))
+  const [oldest = ''] = logged
+  if (logged.size > maxLoggedWarnings) logged.delete(oldest)
+  logger.warn(`pawl: ${message}`)
+}
+
 /** Returns a function that logs a warning of the SDK. */
 export function warner(logger: Logger): (message: string) => void {
   let second = 0

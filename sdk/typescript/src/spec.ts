@@ -5,7 +5,13 @@ import type { Format, Schema } from './payload.js'
 import { payloadFields } from './payload-type.js'
 import type { EncodedDefaults } from './step-defaults.js'
 import type { Trigger } from './triggers.js'
-import type { EncodedSettings, Registration, RequestRegistration, ToolRegistration } from './work-stream/messages.js'
+import type {
+  EncodedSettings,
+  Registration,
+  RequestRegistration,
+  StepRegistration,
+  ToolRegistration,
+} from './work-stream/messages.js'
 
 /** Describes a step, function, workflow or task type without its TypeScript types. */
 export interface Spec {
@@ -182,8 +188,8 @@ export class Catalog {
 
   registration(withTriggers = true): Registration {
     return {
-      steps: [...this.queues].flatMap(([name, { kind, location, defaults, input, output }]) =>
-        kind === 'step' ? { name, location, defaults, fields: payloadFields(input.schema, output.schema) } : [],
+      steps: [...this.queues].flatMap(([name, target]) =>
+        target.kind === 'step' ? stepRegistration(name, target) : [],
       ),
       functions: this.functions.map(
         ({ name, version, location, entity, input, output, tool, strict, settings, messageOrder, triggers = [] }) => ({
@@ -235,6 +241,13 @@ export class Catalog {
 
   readonly declaresStrict = (name: string): boolean =>
     (this.queues.get(name) ?? remoteSteps.get(name))?.strictCall ?? false
+}
+
+function stepRegistration(name: string, step: Spec): StepRegistration {
+  const { location, defaults, shared, compensation, input, output } = step
+  const fields = payloadFields(input.schema, output.schema)
+  const alsoRemote = remoteSteps.has(name)
+  return { name, location, defaults, fields, shared, compensation: compensation?.name ?? '', alsoRemote }
 }
 
 export function queuesOf(target: Spec): string[] {

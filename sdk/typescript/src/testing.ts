@@ -115,7 +115,8 @@ export class Kit {
   ) {
     const { serve, concurrency, logger, resources, middleware, stepDomain, triggers = false } = options
     this.client = new Client({ address, ...noEnvironment })
-    this.workers = new KitWorkers({ address, serve, concurrency, logger, resources, middleware, stepDomain }, (error) =>
+    const workerOptions = { address, serve, concurrency, logger, resources, middleware, stepDomain }
+    this.workers = new KitWorkers(this.client, workerOptions, (error) =>
       this.problems.push(`the worker failed: ${error.message}`),
     )
     this.entry = {
@@ -123,7 +124,7 @@ export class Kit {
       triggers,
       client: this.client,
       hooks: (crash) => this.hooks(crash),
-      join: (worker, queues) => this.workers.join(worker, queues),
+      join: (worker, queues, application) => this.workers.join(worker, queues, application),
     }
     this.repeats = new RepeatWatcher(this.client, (id, reason) => this.stalled(id, reason))
     this.stalls = new StallWatcher(this.client, (id, reason) => this.stalled(id, reason))

@@ -29,6 +29,13 @@ export interface ExecutionInfo {
   correlation: string
   /** The build that the execution is pinned to, if it has one. */
   build?: string
+  /** The named application that runs the function. It is absent until one of its workers has received the function. */
+  application?: string
+  /**
+   * Up to 100 remote calls that are not undone, although the owner of the step declares a compensation. It is absent if
+   * there are none, and until the execution is canceled, compensates or has ended without success.
+   */
+  missingCompensations?: MissingCompensation[]
   /** True for a forward-only execution, and otherwise absent. */
   forwardOnly?: boolean
   /** True if a cancellation has ended the execution, and no compensation has failed or remains. Otherwise absent. */
@@ -68,6 +75,16 @@ export interface ExecutionInfo {
   output: JsonObject
   /** The variables, which a function writes with `setState`. They are empty in search results. */
   variables: JsonObject
+}
+
+/** A remote call that has no compensation, although the owner of its step declares one. */
+export interface MissingCompensation {
+  /** The reference name of the call. */
+  ref: string
+  /** The name of the remote step. */
+  step: string
+  /** The name of the owner's compensation, which Pawl does not run for this call. */
+  compensation: string
 }
 
 /** A call whose effect a person should check. */
@@ -126,6 +143,11 @@ export function executionInfo(e: Execution): ExecutionInfo {
   const uncertainCalls = e.uncertainCalls.map(({ kind, ref, name, taskId, idempotencyKey }) => {
     return { kind: UncertainCall_Kind[kind] as UncertainCall['kind'], ref, name, taskId, idempotencyKey }
   })
+  const missingCompensations = e.missingCompensations.map(({ ref, step, compensation }) => ({
+    ref,
+    step,
+    compensation,
+  }))
   const times = { created: toDate(e.created), ended: toDate(e.ended) }
   return {
     id,
@@ -136,6 +158,8 @@ export function executionInfo(e: Execution): ExecutionInfo {
     key,
     correlation,
     ...(e.build && { build: e.build }),
+    ...(e.application && { application: e.application }),
+    ...(missingCompensations.length > 0 && { missingCompensations }),
     ...(e.forwardOnly && { forwardOnly: true }),
     ...(e.canceled && { canceled: true }),
     ...(e.caughtCancellations > 0 && { caughtCancellations: e.caughtCancellations }),

@@ -24,8 +24,10 @@ export type Feature =
   | 'namespaces'
   | 'cancel_final'
   | 'stall_exits'
+  | 'applications'
 
 const descriptions: Partial<Record<Feature, string>> = {
+  applications: ' (a build option or PAWL_BUILD without an id)',
   cancel_final: ' (the option final of a cancellation)',
   stall_exits: " (the resolution 'abandon' and the option confirmed)",
   forward_only: " functions (pawl.durableFn and the rules '0.6')",

@@ -83,7 +83,12 @@ function responder({ maxDuration, stepBudget, secret, ...options }: HandlerOptio
     let status = 200
     try {
       const { id, build, probe } = verify(secret ?? process.env.PAWL_WAKE_SECRET, header, await body())
-      result.build = resolveBuild(options, false)
+      const { build: pinned, application } = resolveBuild(options, false)
+      result.build = pinned || application
+      if (application) {
+        const advice = `set PAWL_BUILD=${application}/ID`
+        throw new TypeError(`a serverless handler needs a build with an id, but has ${application}; ${advice}`)
+      }
       if (!build || build !== result.build) throw new WakeError(409, 'the request is for another build')
       if (exitIsPending()) {
         throw new WakeError(503, 'the process is about to exit, because a step has ignored its cancellation')

@@ -12,8 +12,8 @@ export interface Sandbox {
   readonly triggers: boolean
   /** Returns the hooks for one session of a worker. crash replaces that session, and returns its stream name. */
   hooks(crash: () => Promise<string> | undefined): TestHooks
-  /** Notifies the kit that a worker of the application serves these queues. */
-  join(worker: Worker, queues: readonly string[]): void
+  /** Notifies the kit that a worker of the application serves these queues. The name may be empty. */
+  join(worker: Worker, queues: readonly string[], application: string): void
 }
 
 export const openSandboxes = new Set<Sandbox>()

@@ -1,3 +1,5 @@
+import type { Client } from '../client/client.js'
+import { PawlError } from '../rpc/error.js'
 import { Catalog, type Declaration, declared, queuesOf, spec } from '../spec.js'
 import { Worker, type WorkerOptions } from '../worker/worker.js'
 
@@ -9,9 +11,16 @@ export class KitWorkers {
   /** All running workers, with the queues of those that belong to the application. */
   private readonly running = new Map<Worker, readonly string[]>()
   private own: { worker: Worker; serve: Declaration[] } | undefined
+  /** The queues that the kit's own worker has served. */
+  private readonly ownQueues = new Set<string>()
+  /** The workers that have a name, including stopped ones whose application still exists. */
+  private readonly named = new Map<Worker, { name: string; queues: readonly string[] }>()
+  /** The changes of owners between the kit's own worker and named applications. It never rejects. */
+  private transfers: Promise<unknown> = Promise.resolve()
   private closed = false
 
   constructor(
+    private readonly client: Client,
     private readonly options: WorkerOptions,
     private readonly failed: (error: Error) => void,
   ) {
@@ -21,9 +30,17 @@ export class KitWorkers {
   }
 
   /** Adds a worker of the application. From now on, the kit's own worker starts no task of these queues. */
-  join(worker: Worker, queues: readonly string[]): void {
+  join(worker: Worker, queues: readonly string[], application: string): void {
     for (const queue of queues) this.served.add(queue).add(queue.replace(/^[^:]*:/, '')) // Without its domain
     this.track(worker, queues)
+    if (application) this.named.set(worker, { name: application, queues })
+    // The cluster treats the kit's own worker as another program, which would keep its names.
+    if (application && queues.some((queue) => this.ownQueues.has(queue))) {
+      this.transfer(async () => {
+        await worker.ready
+        if (this.running.has(worker)) await this.client.api.builds.promote({ name: application, take: true })
+      })
+    }
     this.rebalance()
   }
 
@@ -31,6 +48,7 @@ export class KitWorkers {
   async ready(): Promise<void> {
     this.rebalance()
     await Promise.all([...this.running.keys()].map((worker) => worker.connected()))
+    await this.transfers
   }
 
   /** Kills all workers. Without a cluster, those of the application could not stop gracefully. */
@@ -49,8 +67,26 @@ export class KitWorkers {
     void this.own?.worker.stop()
     this.own = undefined
     if (serve.length === 0) return
+    for (const declaration of serve) for (const queue of queuesOf(declaration[spec])) this.ownQueues.add(queue)
+    this.deleteStoppedApplications()
     this.own = { serve, worker: new Worker({ ...this.options, serve, name: 'test-worker', ownedByKit: true }) }
     this.track(this.own.worker, [])
+  }
+
+  /** Lets the kit's own worker take over. A named application keeps its work after its workers have stopped. */
+  private deleteStoppedApplications(): void {
+    const running = new Set([...this.running.keys()].map((worker) => this.named.get(worker)?.name))
+    for (const [worker, { name, queues }] of this.named) {
+      if (running.has(name) || !queues.some((queue) => this.ownQueues.has(queue))) continue
+      this.named.delete(worker)
+      this.transfer(() => this.client.api.builds.delete({ name }))
+    }
+  }
+
+  private transfer(change: () => Promise<unknown>): void {
+    this.transfers = this.transfers.then(change).catch((error: Error) => {
+      if (!this.closed && !(error instanceof PawlError && error.code === 'not_found')) this.failed(error)
+    })
   }
 
   private track(worker: Worker, queues: readonly string[]): void {

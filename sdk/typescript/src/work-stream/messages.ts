@@ -43,6 +43,10 @@ export interface ThreadData {
 export interface Registration {
   /** If it is set, the declarations are stored in this build, and take effect at its promotion. */
   build?: string
+  /** The name of an application that is not pinned. It is never set together with a build. */
+  application?: string
+  /** The registration lists the whole application, so the cluster removes its other names and triggers. */
+  prune?: boolean | undefined
   /** The worker also serves its steps in a step domain. */
   hasStepDomain?: boolean
   /** All served steps. A step without defaults removes those that earlier code has declared. */
@@ -56,6 +60,11 @@ export interface StepRegistration {
   name: string
   location?: string
   defaults?: EncodedDefaults
+  shared?: boolean | undefined
+  /** The name of the step's compensation, or an empty string if it has none. */
+  compensation?: string
+  /** The process also declares a remote step with this name. */
+  alsoRemote?: boolean
   fields?: PayloadFields
 }
 
@@ -271,5 +280,7 @@ export type WorkStreamEvent =
   /** Pushed results may have been lost. */
   | { type: 'stale' }
   | { type: 'warning'; message: string }
+  /** The warning of a call's receipt. The cluster may repeat it, but the worker logs it only once. */
+  | { type: 'callWarning'; message: string }
   /** The worker is shutting down and all reports are answered, or the work stream has failed permanently. */
   | { type: 'stopped'; error?: { code: string; message: string } }

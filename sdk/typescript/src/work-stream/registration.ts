@@ -13,18 +13,28 @@ const maxSteps = 256
 /** Deletes the tool that earlier code has declared. */
 const noTool = { enabled: false }
 
+interface RegistrationOptions extends CallOptions {
+  /** Receives each name or trigger that pruning has removed, even if a later request fails. */
+  onRemoved?: (name: string) => void
+}
+
+/** The fields that identify the sender in every registration of a step or a function. */
+type Sender = Pick<Registration, 'domain' | 'application'>
+
 /** Registers everything, and returns the state of each step and trigger. Repeating it is safe. */
 export async function sendRegistration(
   connection: Connection,
   registration: Registration,
-  options: CallOptions,
+  options: RegistrationOptions,
 ): Promise<Declaration[]> {
   for (const { messageOrder, settings } of registration.functions) {
     if (settings) await requireFeature(connection, 'forward_only', options)
     if (messageOrder) await requireFeature(connection, messageOrder === 'code' ? 'message_order' : 'repairs', options)
   }
-  if (registration.build) return registerBuild(connection, registration, options)
-  const { steps, functions, domain = '' } = registration
+  const states = await sendName(connection, registration, options)
+  if (registration.build) return states
+  const { steps, functions, domain, application } = registration
+  const sender = { domain, application }
   if (steps.some(({ defaults }) => defaults)) await requireFeature(connection, 'step_defaults', options)
   if (steps.some(({ defaults }) => defaults?.park)) await requireFeature(connection, 'repairs', options)
   if (functions.some(({ triggers }) => triggers?.length)) await requireFeature(connection, 'triggers', options)
@@ -34,14 +44,44 @@ export async function sendRegistration(
   if (functions.some(({ tool, requests }) => tool || requests?.some((request) => request.tool))) {
     await requireFeature(connection, 'tools', options)
   }
-  const states: Declaration[] = []
   const [program = ''] = functions.map(({ name }) => name).sort()
   // Steps come first, because a trigger can start its function immediately.
   for (let i = 0; i < steps.length; i += maxSteps) {
-    states.push(...(await registerSteps(connection, steps.slice(i, i + maxSteps), { domain, program }, options)))
+    states.push(...(await registerSteps(connection, steps.slice(i, i + maxSteps), { ...sender, program }, options)))
   }
-  for (const target of functions) states.push(...(await registerFunction(connection, target, domain, options)))
+  for (const target of functions) states.push(...(await registerFunction(connection, target, sender, options)))
   return states
+}
+
+/** Registers the pinned build or the named application, if there is one, and returns the warnings. */
+export async function sendName(
+  connection: Connection,
+  registration: Registration,
+  options: RegistrationOptions,
+): Promise<Declaration[]> {
+  if (registration.build) return registerBuild(connection, registration, options)
+  return registration.application ? registerApplication(connection, registration, options) : []
+}
+
+async function registerApplication(connection: Connection, registration: Registration, options: RegistrationOptions) {
+  const { application: name, domain, prune } = registration
+  // A worker with a domain owns no name.
+  const { steps, functions } = domain ? { steps: [], functions: [] } : registration
+  const request = {
+    name,
+    prune,
+    functions: functions.map((target) => ({ ...functionMessage(target), application: name })),
+    steps: steps.map((step) => step.name),
+    sharedSteps: steps.flatMap((step) => (step.shared ? step.name : [])),
+  }
+  try {
+    await requireFeature(connection, 'applications', options)
+    const { warnings, removed } = await connection.call(BuildService.method.registerApplication, request, options)
+    for (const item of removed) options.onRemoved?.(item)
+    return warnings.map((warning) => create(DeclarationSchema, { warning }))
+  } catch (error) {
+    throw error instanceof PawlError ? withLocation(error, `register application ${name}`) : error
+  }
 }
 
 async function registerBuild(connection: Connection, registration: Registration, options: CallOptions) {
@@ -57,8 +97,8 @@ async function registerBuild(connection: Connection, registration: Registration,
   }
 }
 
-function stepMessage({ name, defaults, fields }: StepRegistration) {
-  return { name, ...defaults, fields }
+function stepMessage({ name, defaults, fields, compensation, alsoRemote }: StepRegistration) {
+  return { name, ...defaults, fields, compensation, alsoRemote }
 }
 
 function functionMessage(target: FunctionRegistration) {
@@ -84,7 +124,7 @@ function functionMessage(target: FunctionRegistration) {
 async function registerSteps(
   connection: Connection,
   steps: StepRegistration[],
-  worker: { domain: string; program: string },
+  worker: Sender & { program: string },
   options: CallOptions,
 ) {
   const request = { ...worker, steps: steps.map(stepMessage) }
@@ -103,11 +143,11 @@ async function registerSteps(
 async function registerFunction(
   connection: Connection,
   target: FunctionRegistration,
-  domain: string,
+  sender: Sender,
   options: CallOptions,
 ) {
   const { name, requests, triggers, location } = target
-  const request = { ...functionMessage(target), domain }
+  const request = { ...functionMessage(target), ...sender }
   try {
     const response = await connection.call(FunctionService.method.register, request, options)
     if (response.protocol >= protocol) return [...response.settings, ...response.triggers]

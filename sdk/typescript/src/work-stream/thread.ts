@@ -9,7 +9,7 @@ import { PawlError } from '../rpc/error.js'
 import { enableMillis } from '../rpc/features.js'
 import { Claims } from './claims.js'
 import { decodeWorkResponse } from './decoder.js'
-import { sendRegistration } from './registration.js'
+import { sendName, sendRegistration } from './registration.js'
 import { WorkStream } from './work-stream.js'
 import type { ThreadData, WorkStreamEvent } from './messages.js'
 import { type PackedCommand, packEvent, unpackCommand } from './packing.js'
@@ -36,6 +36,8 @@ const warn = (message: string) => post([{ type: 'warning', message }])
 const connection = new Connection(config.settings, warn)
 const workStream = new WorkStream(config, post, new Claims(claims))
 let registered = false
+/** The first registration has succeeded, so later ones repeat only the build or the application. */
+let wasRegistered = false
 let wasConnected = config.wasConnected ?? false
 let inconclusiveAt: number | undefined
 let deniedAt: number | undefined
@@ -72,16 +74,18 @@ async function run(): Promise<void> {
       failingSince = performance.now()
     }
     if (error) connection.noteOutage(failingSince, tolerate(error))
-    if (config.registration.build) registered = false // A cluster that was restored from a backup may lack the build.
+    // A cluster that was restored from a backup may lack the build or the application.
+    if (config.registration.build || config.registration.application) registered = false
     await pause(backoff.next())
   }
 }
 
 async function register(): Promise<void> {
   if (registered) return
-  const states = await sendRegistration(connection, config.registration, { signal: workStream.drained })
+  const send = wasRegistered ? sendName : sendRegistration
+  const states = await send(connection, config.registration, { signal: workStream.drained })
   for (const { warning } of states) if (warning) warn(warning)
-  registered = true
+  registered = wasRegistered = true
 }
 
 /** Serves one stream until it ends, and returns its error. */

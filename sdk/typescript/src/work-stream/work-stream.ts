@@ -174,11 +174,19 @@ export class WorkStream {
     }
     const local = [...this.leases.values()].filter((lease) => lease.local).map((lease) => heldLease(lease))
     const { name: worker, queues, sharedSteps, leaseMillis, leaseOverrides } = this.config
+    const { application } = this.config.registration
     const stream = BigInt(this.streams)
     const hello = { worker, queues, held, stream, returnOthers: true, leaseMillis: BigInt(leaseMillis), leaseOverrides }
     this.credit = this.spareCredit()
     connected.send({
-      hello: { ...hello, local, sharedSteps, functionProtocol: protocol, heartbeatMillis: BigInt(heartbeatMillis) },
+      hello: {
+        ...hello,
+        local,
+        sharedSteps,
+        application,
+        functionProtocol: protocol,
+        heartbeatMillis: BigInt(heartbeatMillis),
+      },
       credit: this.credit,
     })
     if (this.streams === 1) this.events.push({ type: 'ready' })
@@ -464,7 +472,8 @@ export class WorkStream {
     report.lease.entries = Math.max(report.lease.entries, entries)
     const sent = report.what.case === 'advance' ? report.what.value.calls : undefined
     const receipts = calls.map((receipt, index): Receipt => {
-      const { id, taskId, lease, idempotencyKey, traceparent } = receipt
+      const { id, taskId, lease, idempotencyKey, traceparent, warning } = receipt
+      if (warning) this.events.push({ type: 'callWarning', message: warning })
       if (!taskId) return { id }
       const held = this.hold(receipt, report.firstSent, report.lease)
       held.timeoutMillis = this.timeouts.get(sent?.[index]?.name ?? '') ?? Infinity

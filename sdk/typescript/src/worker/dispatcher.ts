@@ -10,7 +10,7 @@ import {
   type Task,
   type Verdict,
 } from '../work-stream/messages.js'
-import { type Logger, warner } from '../log.js'
+import { type Logger, warner, warnOnce } from '../log.js'
 import { type Closure, scope } from '../replay/branch.js'
 import type { Observer } from '../replay/observer.js'
 import type { Connection } from '../rpc/connection.js'
@@ -146,6 +146,8 @@ export class Dispatcher {
       this.skippedMillis = event.millis
     } else if (event.type === 'warning') {
       this.warn(event.message)
+    } else if (event.type === 'callWarning') {
+      warnOnce(this.options.logger, event.message)
     } else if (event.type === 'renewed') {
       const step = this.steps.get(event.handle)
       if (event.cancelRequested) step?.requestCancel()

@@ -1,8 +1,8 @@
 import { inspect } from 'node:util'
 import { hostname } from 'node:os'
-import { resolveBuild } from '../build.js'
+import { type Deployment, resolveBuild } from '../build.js'
 import { type Duration, toMillis } from '../duration.js'
-import type { Logger } from '../log.js'
+import { type Logger, warnOnce } from '../log.js'
 import { type ProvidedResource, resourceValues } from '../resources.js'
 import { PawlError } from '../rpc/error.js'
 import type { ConnectionOptions } from '../rpc/settings.js'
@@ -11,7 +11,7 @@ import { warnOfSources } from '../source-scan.js'
 import { findSandbox, type Sandbox, settingsFor } from '../testing/sandboxes.js'
 import { Catalog, type Declaration } from '../spec.js'
 import { warnOfClosedTools } from '../tool.js'
-import type { WorkStreamConfig } from '../work-stream/messages.js'
+import type { StepRegistration, WorkStreamConfig } from '../work-stream/messages.js'
 import { type Dispatcher, type DispatcherOptions, maxLeases, type TestHooks } from './dispatcher.js'
 import type { Stall } from './function-run.js'
 import { resolveHealthAddress, serveHealth } from './health.js'
@@ -37,8 +37,11 @@ export interface WorkerOptions extends ConnectionOptions {
    */
   stepDomain?: string
   /**
-   * The worker's build, such as `shop/4f2a`, or an empty string for none. An execution and its steps stay on their
-   * build, which gets new executions after `pawl build promote`. The default is `PAWL_BUILD`, except in a test kit.
+   * The name of the application, such as `shop`, a pinned build, such as `shop/4f2a`, or an empty string for neither.
+   * A name keeps the application's own steps and entities on its workers, and pins nothing. With a build, an execution
+   * and its steps stay on that build, which gets new executions after `pawl build promote`.
+   *
+   * The default is `PAWL_BUILD`. `PAWL_BUILD=shop/4f2a` also overrides the name `shop`. A test kit ignores the variable.
    */
   build?: string
   /**
@@ -100,10 +103,11 @@ export class Worker {
     if (this.catalog.functions.length > 0) requireNode('a worker for durable functions')
     if (!ownedByKit) this.catalog.checkMethods(this.options.resources)
     this.sandbox = findSandbox(options.address)
-    const build = resolveBuild(options, Boolean(ownedByKit || this.sandbox))
+    const deployment = resolveBuild(options, Boolean(ownedByKit || this.sandbox))
     const healthAddress = resolveHealthAddress(options.healthAddress, Boolean(ownedByKit || this.sandbox))
-    this.config = workStreamConfig({ ...options, build }, this.catalog, this.sandbox?.triggers ?? true)
+    this.config = workStreamConfig({ ...options, ...deployment }, this.catalog, this.sandbox?.triggers ?? true)
     warnOfClosedTools(this.catalog.toolsClosedByDefault, this.options.logger)
+    if (!ownedByKit) warnOfRemoteDeclarations(this.config.registration.steps, this.options.logger)
     if (!this.sandbox) warnOfSources(this.catalog.functions, this.options.logger) // A kit observes the running code.
     this.session = this.startSession()
     this.ready = this.connected()
@@ -121,7 +125,7 @@ export class Worker {
         void this.session.close().then(() => (error ? reject(error) : resolve()))
       }
     })
-    if (!ownedByKit) this.sandbox?.join(this, this.config.queues)
+    if (!ownedByKit) this.sandbox?.join(this, this.config.queues, deployment.application)
     if (signal?.aborted) stop()
     else signal?.addEventListener('abort', stop)
   }
@@ -205,8 +209,18 @@ function dispatcherOptions(options: WorkerOptions): DispatcherOptions {
   return { concurrency, logger, hooks, middleware, onStall, stepDomain, resources: resourceValues(options.resources) }
 }
 
-function workStreamConfig(options: WorkerOptions, catalog: Catalog, triggers: boolean): WorkStreamConfig {
-  const { name = `${hostname()}:${process.pid}`, build, leaseTime } = options
+function warnOfRemoteDeclarations(steps: readonly StepRegistration[], logger: Logger): void {
+  const names = steps.flatMap(({ name, alsoRemote }) => (alsoRemote ? name : [])).sort()
+  if (names.length === 0) return
+  warnOnce(
+    logger,
+    `this program both serves and declares as remote: ${names.join(', ')}; a remote call of such a step runs this ` +
+      "program's own code, so rename or remove the own step if the call is meant for another service",
+  )
+}
+
+function workStreamConfig(options: WorkerOptions & Deployment, catalog: Catalog, triggers: boolean): WorkStreamConfig {
+  const { name = `${hostname()}:${process.pid}`, build, application, leaseTime } = options
   const domain = build || options.domain
   const stepDomain = build && options.stepDomain ? `${build}@${options.stepDomain}` : options.stepDomain
   const leaseMillis = toMillis(leaseTime ?? '15s')
@@ -216,6 +230,7 @@ function workStreamConfig(options: WorkerOptions, catalog: Catalog, triggers: bo
   const registration = {
     ...catalog.registration(triggers),
     build,
+    application,
     domain: options.domain,
     hasStepDomain: Boolean(stepDomain),
   }
