@@ -97,7 +97,7 @@ func (c *Context) checkDeclaredOnce(name string, step *stepOptions) {
 }
 
 // refuseInFunction stalls a function that sends a write with a Client, because every replay would repeat the
-// write. A start with an idempotency key is safe to repeat.
+// write. A start with an execution key is safe to repeat.
 func refuseInFunction(ctx context.Context, req connect.AnyRequest) error {
 	advice := "move the call into a step"
 	switch m := req.Any().(type) {

@@ -94,7 +94,7 @@ func (r *Request[In, Out]) Receive(c *Context, opts ...WaitOption) *Future[*Rece
 	return waitForMessage[*Received[In, Out]](c, &apiv1.NewCall{Kind: apiv1.CallKind_CALL_KIND_REQUEST, Name: r.options.name}, r.delivery, opts)
 }
 
-// ToKey addresses the request to the function's open execution with this idempotency key.
+// ToKey addresses the request to the function's open execution with this execution key.
 func (r *Request[In, Out]) ToKey(key string) Target[In, Out] { return r.to(&envelope{Key: key}) }
 
 // ToID addresses the request to an execution of the function.

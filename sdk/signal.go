@@ -50,7 +50,7 @@ func (s *Signal[T]) SendWithKey(ctx context.Context, to AnyExecution, key string
 // ToID addresses the signal to an execution, so that a function can send it.
 func (s *Signal[T]) ToID(id string) SignalTarget[T] { return SignalTarget[T]{name: s.name, id: id} }
 
-// ToKey is like ToID for the open execution of a function that has this idempotency key.
+// ToKey is like ToID for the open execution of a function that has this execution key.
 func (s *Signal[T]) ToKey(function, key string) SignalTarget[T] {
 	return SignalTarget[T]{name: s.name, function: function, key: key}
 }

@@ -131,7 +131,7 @@ func (t Target[In, Out]) Run(ctx context.Context, c *Client, in In, opts ...Star
 	return e.waitForResult(ctx, stallCheck, resp.Execution)
 }
 
-// Find returns the newest call with an idempotency key, even if it is archived. It returns ErrNotFound if there is none.
+// Find returns the newest call with an execution key, even if it is archived. It returns ErrNotFound if there is none.
 func (t Target[In, Out]) Find(ctx context.Context, c *Client, key string) (*Execution[Out], error) {
 	if err := c.require(ctx, featureInteraction); err != nil {
 		return nil, fmt.Errorf("find %s: %w", t.name, err)
@@ -276,7 +276,7 @@ func (f *Function[In, Out]) CompensatedBy(undo Compensator[In]) Target[In, Out] 
 // Compensate registers a call of f as a compensation; see Target.Compensate.
 func (f *Function[In, Out]) Compensate(c *Context, in In) { f.asTarget().Compensate(c, in) }
 
-// Find returns the newest execution of f with an idempotency key; see Target.Find.
+// Find returns the newest execution of f with an execution key; see Target.Find.
 func (f *Function[In, Out]) Find(ctx context.Context, c *Client, key string) (*Execution[Out], error) {
 	return f.asTarget().Find(ctx, c, key)
 }
@@ -301,7 +301,7 @@ func (d Definition[In, Out]) CompensatedBy(undo Compensator[In]) Target[In, Out]
 // Compensate registers a call of the workflow as a compensation; see Target.Compensate.
 func (d Definition[In, Out]) Compensate(c *Context, in In) { d.asTarget().Compensate(c, in) }
 
-// Find returns the newest execution of the workflow with an idempotency key; see Target.Find.
+// Find returns the newest execution of the workflow with an execution key; see Target.Find.
 func (d Definition[In, Out]) Find(ctx context.Context, c *Client, key string) (*Execution[Out], error) {
 	return d.asTarget().Find(ctx, c, key)
 }

@@ -98,7 +98,7 @@ func EventCondition(expression string) EventOption {
 	return func(e *apiv1.EventTrigger) { e.Condition = expression }
 }
 
-// EventKey sets a template for the idempotency key, such as "${order}". A message with a repeated key starts nothing.
+// EventKey sets a template for the execution key, such as "${order}". A message with a repeated key starts nothing.
 // By default, the executions have no key.
 func EventKey(template string) EventOption { return func(e *apiv1.EventTrigger) { e.Key = template } }
 

@@ -63,7 +63,7 @@ func TestRejectedInputReleasesItsKeyOnlyBeforeAnyWork(t *testing.T) {
 		f := w.leaseFrom(queue)
 		f.report(command.AdvanceFunction{Then: command.ThenFail, Reason: "BadRequest: from the code"})
 		w.wantKeyKept(start, true)
-		wantRejected(t, w.do(&command.RestartExecution{Exec: refused}), command.AlreadyExists, "now has its idempotency key")
+		wantRejected(t, w.do(&command.RestartExecution{Exec: refused}), command.AlreadyExists, "now has its execution key")
 		w.must(&command.RestartExecution{Exec: f.id})
 		w.leaseFrom(queue).report(rejected)
 		w.wantKeyKept(start, true)

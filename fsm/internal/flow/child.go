@@ -138,7 +138,7 @@ func childKey(s *state.State, e *state.Execution, t *state.Task, n *def.Node, p 
 	a.Strategy = st
 	switch {
 	case err != nil || err2 != nil || !known || len(a.Key) > command.MaxName:
-		return "", "sub-workflow: its idempotency key or strategy cannot be used"
+		return "", command.Join("sub-workflow: its ", ExecutionKeyTerm(s), " or strategy cannot be used")
 	case a.Key == "":
 		return strategy, ""
 	}
@@ -271,13 +271,13 @@ func keyHolder(s *state.State, t *state.Task, x *state.Execution, strategy comma
 	case own && (strategy != command.ReturnExisting || x.Status != types.Completed):
 		return types.ExecID{}, ""
 	case strategy == command.ReturnExisting && WaitsFor(s, x.ID, t.ID.Exec):
-		return types.ExecID{}, command.Join("sub-workflow: the execution with this idempotency key waits for this one: ", x.ID.String())
+		return types.ExecID{}, command.Join("sub-workflow: the execution with this ", ExecutionKeyTerm(s), " waits for this one: ", x.ID.String())
 	case strategy == command.ReturnExisting:
 		return x.ID, ""
 	case strategy == command.FailOnRunning && x.Status.Terminal():
 		return types.ExecID{}, ""
 	}
-	return types.ExecID{}, command.Join("sub-workflow: an execution with this idempotency key exists: ", x.ID.String())
+	return types.ExecID{}, command.Join("sub-workflow: an execution with this ", ExecutionKeyTerm(s), " exists: ", x.ID.String())
 }
 
 // WaitsFor says whether an execution waits for the end of another, through whatever is

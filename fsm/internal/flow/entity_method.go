@@ -151,7 +151,7 @@ func claimStagedKey(s *state.State, start *state.StartChange, holder types.ExecI
 	case start.Request.Strategy == command.ReturnExisting:
 		ClaimStaged(s, x)
 	default:
-		return command.Reject(command.Busy, "the idempotency key is reserved until method call ", x.Options().StagedBy.Exec.String(), " ends; try again shortly")
+		return command.Reject(command.Busy, "the ", ExecutionKeyTerm(s), " is reserved until method call ", x.Options().StagedBy.Exec.String(), " ends; try again shortly")
 	}
 	return nil
 }

@@ -127,7 +127,7 @@ func KeyConflict(s *state.State, e *state.Execution) *command.Rejection {
 	if other, ok := s.Find(id); !ok || id == e.ID || other.Status.Terminal() {
 		return nil
 	}
-	rej := command.Reject(command.AlreadyExists, "execution ", e.ID.String(), " cannot run again while execution ", id.String(), " runs with the same idempotency key")
+	rej := command.Reject(command.AlreadyExists, "execution ", e.ID.String(), " cannot run again while execution ", id.String(), " runs with the same ", ExecutionKeyTerm(s))
 	rej.Exec = id
 	return rej
 }
@@ -209,13 +209,13 @@ func releasedKeyConflict(s *state.State, e *state.Execution) *command.Rejection 
 		var unsearched *command.Rejection
 		if holder, unsearched = HolderOfKey(s, key, command.ReturnExisting); unsearched != nil {
 			return command.Reject(command.Conflict, "execution ", e.ID.String(), " cannot run again: it was refused, and an archived execution may have used its ",
-				"idempotency key since; send the call again with the same key")
+				ExecutionKeyTerm(s), " since; send the call again with the same key")
 		}
 	}
 	if holder.IsZero() {
 		return nil
 	}
-	rej := command.Reject(command.AlreadyExists, "execution ", e.ID.String(), " cannot run again: it was refused, and execution ", holder.String(), " now has its idempotency key")
+	rej := command.Reject(command.AlreadyExists, "execution ", e.ID.String(), " cannot run again: it was refused, and execution ", holder.String(), " now has its ", ExecutionKeyTerm(s))
 	rej.Exec = holder
 	return rej
 }

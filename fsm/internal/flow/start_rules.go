@@ -69,7 +69,7 @@ func existing(s *state.State, c *command.StartExecution, p *def.Plan, old types.
 	e, here := s.Executions.Get(old) // one that has left State has ended
 	switch {
 	case c.Strategy == command.ReturnExisting && here && s.Since(dispatch.UniformAdmission) && def.IsJob(p.Source) != def.IsJob(s.PlanOf(e).Source):
-		rej = command.Reject(command.AlreadyExists, "execution ", old.String(), " has this idempotency key, but one of the two is a job and the other a workflow of the same name; use another key")
+		rej = command.Reject(command.AlreadyExists, "execution ", old.String(), " has this ", ExecutionKeyTerm(s), ", but one of the two is a job and the other a workflow of the same name; use another key")
 		rej.Exec = old
 		return command.Result{}, rej, false
 	case c.Strategy == command.ReturnExisting:
@@ -77,7 +77,7 @@ func existing(s *state.State, c *command.StartExecution, p *def.Plan, old types.
 	case c.Strategy == command.FailOnRunning && (!here || e.Status.Terminal()):
 		return command.Result{}, nil, true
 	}
-	rej = command.Reject(command.AlreadyExists, "an execution with this idempotency key exists: ", old.String())
+	rej = command.Reject(command.AlreadyExists, "an execution with this ", ExecutionKeyTerm(s), " exists: ", old.String())
 	rej.Exec = old
 	return command.Result{}, rej, false
 }

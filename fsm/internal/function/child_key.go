@@ -115,7 +115,7 @@ func checkJoin(s *state.State, e *state.Execution, t *state.Task, holder *state.
 		if holder.Options().StagedBy.Exec != e.ID {
 			flow.ClaimStaged(s, holder)
 		}
-		return callAlreadyExists, command.Join("an execution with this idempotency key exists: ", holder.ID.String())
+		return callAlreadyExists, command.Join("an execution with this ", flow.ExecutionKeyTerm(s), " exists: ", holder.ID.String())
 	case f.Call.Strict && holder.ID == e.ID && repeatsUsedTimer(s, e, t, holder):
 		s.Fragments.Mut(f).Call.Refused = true
 		return callConflict, "the calling execution has this key itself, so the call would start nothing; omit the key, or include a counter in it"

@@ -41,7 +41,7 @@ func failRequest(s *state.State, id types.TaskID, x requestError) {
 		flow.NoteRefusal(s, id.Exec)
 	}
 	if e, _ := s.Executions.Get(id.Exec); x.typ == requestBad && e.Linked().KeyPinned {
-		x.message = command.Truncate(command.Join(x.message, "; this idempotency key stays used, so send the corrected request with a new key"))
+		x.message = command.Truncate(command.Join(x.message, "; this ", flow.ExecutionKeyTerm(s), " stays used, so send the corrected request with a new key"))
 	}
 	finishRequest(s, id, x.output(), x.reason(), x.read)
 }

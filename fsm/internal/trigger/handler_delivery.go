@@ -151,7 +151,7 @@ func continueDelivery(s *state.State, key state.HandledKey, row state.Handled, a
 		row.Status, row.Output = state.HandledSkipped, textOutput("reason", "the event handler acts no more")
 		keepHandled(s, key.Message, key.Handler, 0, row)
 	case !kept && key.List == state.HandledLookup:
-		keepHandled(s, key.Message, key.Handler, 0, failedAction(row, "the idempotency key could not be looked up in the archive within a day"))
+		keepHandled(s, key.Message, key.Handler, 0, failedAction(row, command.Join("the ", flow.ExecutionKeyTerm(s), " could not be looked up in the archive within a day")))
 	case !kept:
 		keepHandled(s, key.Message, key.Handler, 0, failedAction(row, "the condition was not judged within a day"))
 	case x.Revision != revision: // it has changed since: as if the message came now

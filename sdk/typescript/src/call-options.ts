@@ -37,7 +37,7 @@ export interface StepCallOptions extends EffectOptions {
 
 /** Options for a call of a function, a workflow, a method or a request. */
 export interface ChildOptions<In> extends EffectOptions {
-  /** An idempotency key. By default, the call joins an execution that has this key, and never cancels it. */
+  /** An execution key. By default, the call joins an execution that has this key, and never cancels it. */
   key?: string
   /**
    * The behaviour if the key is in use. `'return-existing'`, the default, joins that execution. `'fail'` throws

@@ -56,7 +56,7 @@ export interface Startable<In, Out> extends Declaration {
   /** Returns a handle for an existing execution. It does not contact the cluster. */
   execution(id: string, options?: { client?: Client }): Execution<Out>
   /**
-   * Returns a handle for the newest execution with an idempotency key, even if it has ended.
+   * Returns a handle for the newest execution with an execution key, even if it has ended.
    *
    * @throws {@link PawlError} with the code `not_found` if there is none.
    */
@@ -283,7 +283,7 @@ export const optionNames: Record<'step' | 'function', (keyof AnyOptions)[]> = {
  *
  * @example
  * ```ts
- * const charge = pawl.step('charge', { retries: 3, timeout: '30s' }, (order: Order) => payments.charge(order))
+ * const charge = pawl.step('charge', { timeout: '30s' }, (order: Order) => payments.charge(order))
  * ```
  */
 export const step = declarer('step') as Declare<'step', StepOptions>

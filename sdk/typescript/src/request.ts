@@ -39,7 +39,7 @@ export type RequestTarget<Start = unknown> =
       start?: undefined
     }
   | {
-      /** The idempotency key of an open execution. */
+      /** The execution key of an open execution. */
       key: string
       /** The input with which the function starts if no execution with the key is open. Pass null for no input. */
       start?: Start

@@ -48,7 +48,7 @@ export interface ProvidedResource {
  * @example
  * ```ts
  * const billing = pawl.resource<BillingService>('billing')
- * export const charge = billing.step('charge', { retries: 3 })
+ * export const charge = billing.step('charge', { timeout: '30s' })
  * await pawl.serve({ resources: [billing.provide(new BillingService(pool))] })
  * ```
  */

@@ -35,7 +35,7 @@ export interface Signal<In, Out = In> {
    * @throws `TypeError` if the target is invalid.
    */
   to(target: { id: string }): Sender<In>
-  /** Addresses the open execution of a function or a workflow by its idempotency key. */
+  /** Addresses the open execution of a function or a workflow by its execution key. */
   to(fn: Declaration | string, target: { key: string }): Sender<In>
 }
 

@@ -32,7 +32,7 @@ export interface CronOptions<In> extends Pick<ScheduleOptions<In>, 'zone' | 'ove
 export interface EventOptions {
   /** A JavaScript condition on the message, such as `$.total >= 100`. By default, every message matches. */
   condition?: string
-  /** A template for the idempotency key, such as `'${order}'`. A message with a repeated key starts nothing. */
+  /** A template for the execution key, such as `'${order}'`. A message with a repeated key starts nothing. */
   key?: string
 }
 

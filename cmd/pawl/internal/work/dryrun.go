@@ -76,7 +76,7 @@ func wouldStart(ctx context.Context, c *pawl.Client, r *apiv1.StartExecutionRequ
 	case r.Strategy == apiv1.StartExecutionRequest_RETURN_EXISTING:
 		return "start nothing and return execution " + holder.Id + ", which has the key", nil
 	}
-	refusal := cli.Refusalf("already_exists", "an execution with this idempotency key exists: %s", holder.Id)
+	refusal := cli.Refusalf("already_exists", "an execution with this execution key exists: %s", holder.Id)
 	refusal.ExecutionID = holder.Id
 	return "", refusal
 }

@@ -175,7 +175,7 @@ class Signal(SignalType[T]):
 
         Args:
             target: The function or workflow that the key belongs to, or its name.
-            key: The idempotency key of an open execution.
+            key: The execution key of an open execution.
             id: An execution id, instead of the target and the key.
 
         Raises:

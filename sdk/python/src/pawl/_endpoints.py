@@ -22,7 +22,7 @@ T = TypeVar("T")
 class Endpoint(Target[P, T]):
     """A method of one entity, or a request or a signal to one execution.
 
-    Its idempotency keys are scoped to that receiver, and a repeated key returns the existing call by default.
+    Its execution keys are scoped to that receiver, and a repeated key returns the existing call by default.
     """
 
     _on_conflict = "return_existing"

@@ -193,7 +193,7 @@ class ClusterError(PawlError):
         definite: If false, the write may have been applied.
         field: The invalid field of the request, if any.
         problems: The path and the message of each problem in a document.
-        execution_id: The execution that has the idempotency key, for `AlreadyExists`.
+        execution_id: The execution that has the execution key, for `AlreadyExists`.
         retry_after: The delay in seconds that the cluster suggests, or 0.
         plan: For a `Conflict`, the plan of a repair that only lacks confirmation. Otherwise None.
         advice: The CLI commands that the message recommends for a forward-only function or a build.

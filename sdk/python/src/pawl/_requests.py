@@ -53,7 +53,7 @@ class RequestType(Generic[T, R]):
         types NotRunning, BadRequest, Unanswered and Exhausted.
 
         Args:
-            key: The idempotency key of an open execution.
+            key: The execution key of an open execution.
             id: An execution id, instead of the key.
             start: The function's arguments by name. The request starts it if no execution with the key is open.
 

@@ -133,7 +133,7 @@ class Target(Startable[P, T]):
         The other options apply only to `start` and `run`.
 
         Args:
-            key: The idempotency key, scoped to the target's name. By default, every start creates an execution.
+            key: The execution key, scoped to the target's name. By default, every start creates an execution.
                 For a step or task in a function, calls with the same key are the same work within that execution.
             on_conflict: The behaviour if the key is in use. "fail" raises `AlreadyExists`, and "return_existing"
                 returns that execution. "fail_if_running" (FAIL_ON_RUNNING in the CLI) raises only while it is open.
@@ -187,7 +187,7 @@ class Target(Startable[P, T]):
         return other
 
     def find(self, key: str, *, client: Client | None = None) -> Execution[T]:
-        """Returns the newest execution with an idempotency key, even if it is archived.
+        """Returns the newest execution with an execution key, even if it is archived.
 
         Args:
             key: The idempotency key.

@@ -50,7 +50,7 @@ class Event:
         name: 1 to 64 letters, digits, hyphens or underscores. The event handler is named FUNCTION.NAME.
         event: The source of the messages, such as "webhook:shop".
         condition: A filter, such as "$.total >= 100". By default, every message starts the function.
-        key: A template for the idempotency key, such as "${order}". By default, there is no key.
+        key: A template for the execution key, such as "${order}". By default, there is no key.
     """
 
     name: str

@@ -360,7 +360,7 @@ class Sandbox:
         Each step of a forward-only function also gets an outage: it runs, but its attempts fail until the call stalls
         or raises. `explore` then runs a stalled call again, as an operator would. These runs do not count either.
 
-        The sandbox must run no other execution meanwhile. The executions that a run starts with an idempotency key are
+        The sandbox must run no other execution meanwhile. The executions that a run starts with an execution key are
         deleted before the next run, so that it cannot join them.
 
         Args:

@@ -36,7 +36,7 @@ export interface ClientOptions extends ConnectionOptions {
 /** Options for starting an execution. */
 export interface StartOptions extends CallOptions {
   /**
-   * An idempotency key, which is unique for each function or workflow. By default, every start creates an execution.
+   * An execution key, which is unique for each function or workflow. By default, every start creates an execution.
    * For a method or a request, the key is unique within its entity or target.
    */
   key?: string
@@ -226,10 +226,10 @@ export class Client {
   }
 
   /**
-   * Returns a handle for the newest execution with an idempotency key, even if it is archived.
+   * Returns a handle for the newest execution with an execution key, even if it is archived.
    *
    * @param target - A function, workflow, method or addressed request, or the name of a workflow.
-   * @param key - The idempotency key of the start.
+   * @param key - The execution key of the start.
    * @throws {@link PawlError} with the code `not_found` if there is no such execution.
    */
   async find<Out = JsonObject>(

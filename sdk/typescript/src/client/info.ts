@@ -23,7 +23,7 @@ export interface ExecutionInfo {
   status: Status
   /** Why the execution failed or was terminated. */
   reason: string
-  /** The idempotency key of the start, or an empty string. */
+  /** The execution key of the start, or an empty string. */
   key: string
   /** The correlation id of the start, or an empty string. */
   correlation: string

@@ -16,7 +16,7 @@ export class PawlError extends Error {
   field = ''
   /** All problems of an invalid document. */
   problems: { path: string; message: string }[] = []
-  /** The execution that the error concerns, such as the one that holds an idempotency key. */
+  /** The execution that the error concerns, such as the one that holds an execution key. */
   executionId = ''
   /** The minimum delay before a retry. */
   retryAfterMillis = 0

@@ -108,7 +108,7 @@ class AsyncClient(_Connected):
 
         Args:
             target: A function, a step, a remote target or a name. The remaining arguments are its input. Set the
-                idempotency key and other options with `Target.options`.
+                execution key and other options with `Target.options`.
 
         Raises:
             PayloadError: An argument is not JSON, is too large, or does not fit a forward-only function.
@@ -536,7 +536,7 @@ class Client(_Connected):
 
         Args:
             target: A function, a step, a remote target or a name. The remaining arguments are its input. Set the
-                idempotency key and other options with `Target.options`.
+                execution key and other options with `Target.options`.
 
         Raises:
             PayloadError: An argument is not JSON, is too large, or does not fit a forward-only function.

@@ -61,7 +61,7 @@ class AsyncExecution(Generic[T]):
     ) -> None:
         self.id = id
         self.existing = existing
-        """Whether the start returned an execution that already had the idempotency key."""
+        """Whether the start returned an execution that already had the execution key."""
         self._link, self._result, self._wraps, self._position = link, result, wraps, position
 
     def __repr__(self) -> str:
@@ -733,7 +733,7 @@ class Execution(Generic[T]):
         self._async = handle
         self.id = handle.id
         self.existing = handle.existing
-        """Whether the start returned an execution that already had the idempotency key."""
+        """Whether the start returned an execution that already had the execution key."""
 
     def __repr__(self) -> str:
         return f"<pawl.Execution {self.id}>"
