@@ -71,7 +71,7 @@ func TestPageOfLimitsHasThoseOfTheCode(t *testing.T) {
 		"Response of a model, tool or other integration":      spellBytes(web.SmallBody),
 		"JSON nesting depth":                                  spellCount(expr.MaxDepth),
 		"Variables of an execution":                           spellBytes(fsm.MaxVariables),
-		"Name or idempotency key":                             spellBytes(fsm.MaxName),
+		"Name or execution key":                               spellBytes(fsm.MaxName),
 		"Failure reason":                                      spellBytes(fsm.MaxReason),
 		"Request payload or callback body":                    spellBytes(fsm.MaxRequestPayload),
 		"Unanswered requests per execution":                   spellCount(fsm.MaxPendingRequests),

@@ -173,7 +173,7 @@ var redirects = map[string]string{
 	"/docs/idempotency#deployments":                   "/docs/builds#routing",
 	"/docs/idempotency#retrying-parents-and-children": "/docs/repair#parents-and-children",
 
-	"/docs/children#independent-items":         "/docs/forward-only#batches",
+	"/docs/children#independent-items":         "/docs/batches",
 	"/docs/compensation#earlier-rounds":        "/docs/classic#earlier-rounds",
 	"/docs/console#parked-and-uncertain-calls": "/docs/repair#in-the-console",
 	"/docs/console#repair-plans":               "/docs/repair#in-the-console",
@@ -187,6 +187,19 @@ var redirects = map[string]string{
 	"/docs/reference/repair":                            "/docs/internals/repair-rules",
 	"/docs/reference/compensation#forms-of-compensate":  "/docs/internals/repair-rules#forms-of-compensate",
 	"/docs/reference/compensation#rerunning-a-function": "/docs/internals/repair-rules#rerunning-a-function",
+
+	"/docs/changing-code#making-larger-changes":     "/docs/reference/functions#function-versions",
+	"/docs/forward-only#stalls-and-remedies":        "/docs/reference/functions#stalls-and-remedies",
+	"/docs/forward-only#the-clock":                  "/docs/reference/functions#the-system-clock",
+	"/docs/idempotency#keys-of-refused-calls":       "/docs/reference/messages#refusals",
+	"/docs/idempotency#uncertain-calls":             "/docs/unknown-outcomes#uncertain-calls",
+	"/docs/retention#idempotency-keys":              "/docs/retention#execution-keys",
+	"/docs/tasks/sub-workflow#idempotency-keys":     "/docs/tasks/sub-workflow#execution-keys",
+	"/docs/internals/protocol#protocol-1":           "/docs/internals/classic-protocol#protocol-1",
+	"/docs/internals/protocol#replay-after-a-retry": "/docs/internals/classic-protocol#replay-after-a-retry",
+	"/docs/repair#entity-methods":                   "/docs/internals/repair-rules#entity-methods",
+	"/docs/steps#step-keys":                         "/docs/unknown-outcomes#step-keys",
+	"/docs/stuck#unknown-outcomes":                  "/docs/unknown-outcomes",
 
 	// Browsers keep the anchor when they follow a redirect, so the target page needs the anchors of the old page.
 	"/docs/recipes": "/docs/from-temporal",

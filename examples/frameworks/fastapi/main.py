@@ -54,4 +54,10 @@ async def put_deposit(
     await balance(name)  # An unknown account must fail before the charge.
     with pawl.use_context(tenant=x_tenant):
         key = f"{x_tenant}/{name}/{number}"
-        return await deposit.options(key=key, on_conflict="return_existing").run_async(name, cents)
+        run = await deposit.options(key=key, on_conflict="return_existing").start_async(name, cents)
+    try:
+        return await run.result(timeout=30)
+    except pawl.ExecutionFailed as error:
+        raise HTTPException(400, error.message) from error
+    except TimeoutError as error:
+        raise HTTPException(504, "the deposit is still running") from error

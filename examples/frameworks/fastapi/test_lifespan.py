@@ -1,4 +1,4 @@
-"""The smallest application with a worker, which docs/frameworks.md shows."""
+"""The smallest application with a worker."""
 
 import asyncio
 from collections.abc import AsyncIterator

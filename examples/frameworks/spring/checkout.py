@@ -10,7 +10,7 @@ class Invoice:
     number: int
 
 
-# create_invoice.json sets its retries and its timeout.
+# create_invoice.json sets its backoff and its timeout.
 create_invoice = pawl.task("create_invoice", Invoice)
 
 

@@ -10,8 +10,7 @@ import (
 
 var shipped = pawl.NewSignal[string]("shipped")
 var refund = pawl.NewStep("refund", bank.RefundIfCharged) // func(context.Context, int) (bool, error)
-var charge = pawl.NewStep("charge", bank.Charge,
-	pawl.Retries(3), pawl.StepTimeout(30*time.Second), pawl.CompensatedBy(refund))
+var charge = pawl.NewStep("charge", bank.Charge, pawl.StepTimeout(30*time.Second), pawl.CompensatedBy(refund))
 
 var checkout = pawl.NewDurable("checkout", func(c *pawl.Context, cents int) (string, error) {
 	charge.Must(c, cents)
@@ -84,7 +83,7 @@ func readText(ctx context.Context, run *pawl.Execution[bool]) (text string, err 
 	return text, nil
 }
 
-var ask = pawl.NewInlineStep[string]("ask", pawl.Retries(3))
+var ask = pawl.NewInlineStep[string]("ask", pawl.StepTimeout(time.Minute))
 
 var interview = pawl.NewDurable("interview", func(c *pawl.Context, questions []string) ([]string, error) {
 	var history []string

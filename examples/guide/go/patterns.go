@@ -44,7 +44,7 @@ var choosePayment = pawl.NewDurable("choose_payment", func(c *pawl.Context, cent
 	return "card", err
 })
 
-var emailCustomer = pawl.NewStep("email_customer", mailbox.sender(""), pawl.StepTimeout(30*time.Second), pawl.Retries(0))
+var emailCustomer = pawl.NewStep("email_customer", mailbox.sender(""), pawl.StepTimeout(30*time.Second))
 
 var trackParcel = pawl.NewDurable("track_parcel", func(c *pawl.Context, _ struct{}) (string, error) {
 	parcel, err := shipped.Wait(c, pawl.Timeout(72*time.Hour))
@@ -136,8 +136,7 @@ var askShipping = pawl.NewDurable("ask_shipping", func(c *pawl.Context, _ struct
 })
 
 var greetUser = mailbox.sender("greeted ")
-var screenUser = pawl.NewStep("screen_user", mailbox.sender("screened "),
-	pawl.Retries(10), pawl.RetryDelay(2*time.Second, 5*time.Minute))
+var screenUser = pawl.NewStep("screen_user", mailbox.sender("screened "), pawl.RetryDelay(2*time.Second, 5*time.Minute))
 var sendGreeting = pawl.NewStep("send_greeting", greetUser, pawl.Was("send_letter"))
 
 var enroll = pawl.NewDurable("enroll", enrollUser, pawl.Dropped("send_fax"))

@@ -18,7 +18,7 @@ def refund(cents: int) -> None:
     bank.refund_if_charged(pawl.attempt().compensated_key)
 
 
-@pawl.step(retries=3, timeout=30, compensation=refund)
+@pawl.step(timeout=30, compensation=refund)
 def charge(cents: int) -> None:
     bank.charge(cents, pawl.attempt().idempotency_key)
 
@@ -177,7 +177,7 @@ def publish(video: str) -> str:
     return encode.options(domain=host)(video)
 
 
-ask = pawl.inline_step("ask", str, retries=3)
+ask = pawl.inline_step("ask", str, timeout=60)
 
 
 @pawl.durable

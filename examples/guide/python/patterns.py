@@ -46,7 +46,7 @@ def choose_payment(cents: int) -> str:
     return "card"
 
 
-@pawl.step(timeout=30, retries=0)
+@pawl.step(timeout=30)
 def email_customer(text: str) -> None:
     mailbox.append(text)
 
@@ -154,7 +154,7 @@ def ask_shipping() -> list[int]:
     return [remote_rate(carrier="air"), *remote_rates(carriers=["rail"])]
 
 
-@pawl.step(retries=pawl.Retries(10, delay=2, max_delay=300))
+@pawl.step(retries=pawl.Retries(delay=2, max_delay=300))
 def screen_user(user: str) -> None:
     mailbox.append(f"screened {user}")
 

@@ -40,6 +40,21 @@ def test_unshipped_order_is_refunded(pawl_sandbox: Sandbox) -> None:
     assert len(refunds.calls) == 1
 
 
+def test_checkout_outlasts_an_outage_of_the_bank(pawl_sandbox: Sandbox, monkeypatch: pytest.MonkeyPatch) -> None:
+    def refuse(cents: int, key: str) -> None:
+        raise ConnectionError("the bank is down")
+
+    bank.reset()
+    with monkeypatch.context() as outage:
+        outage.setattr(bank, "charge", refuse)
+        run = checkout.start(500)
+        run.signal(shipped, "P7")
+        pawl_sandbox.wait_stalled(run)
+        pawl_sandbox.advance(timedelta(hours=2))
+    pawl_sandbox.advance(timedelta(minutes=11))
+    assert (run.result(), bank.total()) == ("P7", 500)
+
+
 def test_checkout_charges_only_shipped_orders(pawl_sandbox: Sandbox) -> None:
     run = checkout.options(key="order-7", context={"tenant": "acme"}).start(500)
     run.signal(shipped, "P7")

@@ -126,3 +126,25 @@ def test_oversized_state_stalls() -> None:
 
     with Sandbox(list_transfers), pytest.raises(AssertionError, match=r"stalled(?s:.*)262144"):
         list_transfers.run()
+
+
+packed = pawl.Signal("packed", str)
+corrected = pawl.Signal("corrected", str)
+
+
+@pawl.durable(message_order="arrival")
+def final_address(address: str) -> str:
+    done = packed.receive()
+    while pawl.select(done, change := corrected.receive()) is change:
+        address = change.result()
+    return address
+
+
+@pytest.mark.parametrize("buffered", [False, True])
+def test_the_newest_correction_wins(buffered: bool) -> None:
+    with Sandbox(final_address) as sandbox:
+        run = final_address.options(delay=60 if buffered else 0).start("first")
+        for signal, value in (corrected, "second"), (corrected, "third"), (packed, ""):
+            run.signal(signal, value)
+            sandbox.advance()
+        assert run.result() == "third"

@@ -4,7 +4,7 @@ import { bank, type Catalog, complete, locks, report, sendLink, warehouse } from
 
 export const shipped = pawl.signal<string>('shipped')
 export const refund = pawl.step('refund', () => bank.refundIfCharged(pawl.attempt().compensatedKey))
-export const charge = pawl.step('charge', { retries: 3, timeout: '30s', compensation: refund }, (cents: number) =>
+export const charge = pawl.step('charge', { timeout: '30s', compensation: refund }, (cents: number) =>
   bank.charge(cents, pawl.attempt().idempotencyKey),
 )
 
@@ -109,7 +109,7 @@ export const publish = pawl.durableFn('publish', async (video: string) => {
   return encode.options({ domain: host })(video)
 })
 
-const ask = pawl.inlineStep<string>('ask', { retries: 3 })
+const ask = pawl.inlineStep<string>('ask', { timeout: '1m' })
 
 export const interview = pawl.durableFn('interview', async (questions: string[]) => {
   const history: string[] = []

@@ -32,11 +32,7 @@ export const choosePayment = pawl.durableFn('choose_payment', async (cents: numb
   return 'card'
 })
 
-export const emailCustomer = pawl.step(
-  'email_customer',
-  { timeout: '30s', retries: 0 },
-  (text: string) => void mailbox.push(text),
-)
+export const emailCustomer = pawl.step('email_customer', { timeout: '30s' }, (text: string) => void mailbox.push(text))
 
 export const trackParcel = pawl.durableFn('track_parcel', async () => {
   let parcel
@@ -115,7 +111,7 @@ export const askShipping = pawl.durableFn('ask_shipping', async () => {
 
 const greetUser = (user: string) => void mailbox.push(`greeted ${user}`)
 const recordScreening = (user: string) => void mailbox.push(`screened ${user}`)
-const retries = { count: 10, delay: '2s', maxDelay: '5m' } as const
+const retries = { delay: '2s', maxDelay: '5m' } as const
 export const screenUser = pawl.step('screen_user', { retries }, recordScreening)
 export const sendGreeting = pawl.step('send_greeting', { was: ['send_letter'] }, greetUser)
 

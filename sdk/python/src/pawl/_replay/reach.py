@@ -1,7 +1,7 @@
 """Keeps the repaired item of a loop from using the records of later items.
 
 A marker is a later call of a retried step, so it probably belongs to a later item. The records that follow it are out
-of reach until the replay has arrived at that item. See "Replay after a retry" in docs/internals/protocol.md.
+of reach until the replay has arrived at that item. See docs/internals/classic-protocol.md.
 """
 
 import sys
