@@ -109,7 +109,7 @@ func (c *poller) do(ctx context.Context, l fsm.Leased) (fsm.Body, bool) {
 		return fail(why)
 	}
 	provider.neutral = true // The provider has responded.
-	over, fault, err := c.over(ctx, p.condition, answer, count)
+	over, fault, err := c.over(ctx, l.Task.Namespace(), p.condition, answer, count)
 	switch {
 	case err != nil:
 		return nil, false
@@ -132,12 +132,12 @@ func callsMade(v fsm.View, id fsm.TaskID) int {
 // over evaluates a termination condition, whose $.output is the output of an HTTP step.
 // What response holds is in $.output too, as older definitions expect it. An error says
 // that it was not evaluated.
-func (c *poller) over(ctx context.Context, condition string, answer *httpResponse, count int) (over bool, fault string, err error) {
+func (c *poller) over(ctx context.Context, n fsm.Namespace, condition string, answer *httpResponse, count int) (over bool, fault string, err error) {
 	input := object(map[string]any{"output": map[string]any{
 		"response": answer, "pollCount": count,
 		"body": answer.Body, "headers": answer.Headers, "statusCode": answer.StatusCode, "reasonPhrase": answer.ReasonPhrase,
 	}})
-	o, err := c.pool.Evaluate(ctx, Job{Language: JavaScript, Source: condition, Input: input, Now: time.Now().UnixMilli()})
+	o, err := c.pool.Evaluate(ctx, Job{Language: JavaScript, Source: condition, Input: input, Now: time.Now().UnixMilli(), namespace: n})
 	if err != nil || o.Failure != fsm.JobDone {
 		return false, o.Message, err
 	}

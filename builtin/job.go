@@ -50,6 +50,8 @@ type Job struct {
 	Input json.RawMessage `json:"input,omitempty"`
 	// Now is the time of `new Date()` and of jq's `now`, in epoch milliseconds.
 	Now int64 `json:"now,omitempty"`
+
+	namespace fsm.Namespace // A Pool uses it to share its children between the namespaces.
 }
 
 // Outcome is the answer to a job: a result, or a failure with its message.

@@ -41,7 +41,7 @@ func judge(ctx context.Context, v fsm.View, p *Pool, proposer Proposer) error {
 		}
 		running.Go(func() {
 			defer func() { <-room }()
-			answer, err := verdict(ctx, &q, p)
+			answer, err := verdict(ctx, v.Namespace(), &q, p)
 			if err == nil {
 				err = ask(ctx, proposer, answer)
 			}
@@ -55,12 +55,12 @@ func judge(ctx context.Context, v fsm.View, p *Pool, proposer Proposer) error {
 }
 
 // verdict judges one condition. What its source does wrong is part of the answer.
-func verdict(ctx context.Context, q *fsm.Question, p *Pool) (*fsm.AnswerCondition, error) {
+func verdict(ctx context.Context, n fsm.Namespace, q *fsm.Question, p *Pool) (*fsm.AnswerCondition, error) {
 	a := &fsm.AnswerCondition{Number: q.Number, Handler: q.Handler, Revision: q.Revision}
 	if q.Source == "" {
 		return a, nil
 	}
-	o, err := p.Evaluate(ctx, Job{Language: q.Language, Source: q.Source, Input: q.Input, Now: int64(q.Now)})
+	o, err := p.Evaluate(ctx, Job{Language: q.Language, Source: q.Source, Input: q.Input, Now: int64(q.Now), namespace: n})
 	if err != nil {
 		return nil, err
 	}

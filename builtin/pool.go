@@ -36,7 +36,8 @@ type PoolConfig struct {
 	// program with ChildArgument when empty.
 	Command []string
 	// Children bounds the sources evaluated at once, each in a child: the number of
-	// processors when 0, and never more than that. Checks have one more.
+	// processors when 0, and never more than that. Checks have one more. If Memory
+	// allows it, another child serves a namespace that would wait behind the jobs of others.
 	Children int
 	// Memory is how many bytes all children may take together, or 0 for no bound. It lowers their
 	// number, down to one for sources and one for checks.
@@ -56,6 +57,7 @@ type Pool struct {
 	log     *slog.Logger
 	room    chan struct{} // one place a child, for what definitions carry as source
 	prompt  chan struct{} // one more, for what somebody's call waits for: checks
+	spare   chan struct{} // one more, for a namespace with few jobs; nil if the memory does not allow it
 	closing chan struct{}
 	once    sync.Once // of closing
 
@@ -65,6 +67,10 @@ type Pool struct {
 	idle    []*process // the one used last comes last
 	failed  int        // starts that failed since one did not
 	startAt time.Time  // not before, after such a failure
+
+	// The jobs that run or wait, without checks. mu guards them.
+	jobs      map[fsm.Namespace]int
+	totalJobs int
 }
 
 // NewPool makes a pool. It starts nothing yet.
@@ -94,7 +100,10 @@ func NewPool(c PoolConfig) (*Pool, error) {
 		n = int(max(1, min(int64(n), c.Memory/maxMemory-1))) // one share is for the child that checks
 	}
 	p.room, p.prompt = make(chan struct{}, n), make(chan struct{}, 1)
-	p.closing, p.all = make(chan struct{}), map[*process]struct{}{}
+	if c.Memory == 0 || c.Memory/maxMemory-1 > int64(n) {
+		p.spare = make(chan struct{}, 1)
+	}
+	p.closing, p.all, p.jobs = make(chan struct{}), map[*process]struct{}{}, map[fsm.Namespace]int{}
 	return p, nil
 }
 
@@ -112,7 +121,7 @@ func (p *Pool) Close() {
 			c.kill()
 		}
 		p.mu.Unlock()
-		for _, room := range []chan struct{}{p.room, p.prompt} {
+		for _, room := range []chan struct{}{p.room, p.prompt, p.spare} {
 			for range cap(room) {
 				room <- struct{}{} // from whoever has it; it is never given back
 			}
@@ -144,12 +153,20 @@ func (p *Pool) ask(ctx context.Context, r *request) (Outcome, error) {
 	if err := ctx.Err(); err != nil {
 		return Outcome{}, err
 	}
+	var spare chan struct{}
 	room := p.room
 	if r.Check || r.Language == JSONSchema { // which scripts that never end must not hold up
 		room = p.prompt
+	} else {
+		if p.countJob(r.namespace, 1) {
+			spare = p.spare
+		}
+		defer p.countJob(r.namespace, -1)
 	}
 	select {
 	case room <- struct{}{}:
+	case spare <- struct{}{}:
+		room = spare
 	case <-ctx.Done():
 		return Outcome{}, ctx.Err()
 	case <-p.closing:
@@ -159,6 +176,17 @@ func (p *Pool) ask(ctx context.Context, r *request) (Outcome, error) {
 		return p.runCheck(ctx, frame, r.Limit)
 	}
 	return p.run(ctx, frame, r.Limit, room)
+}
+
+// countJob changes the number of a namespace's jobs, and reports whether the namespace now has at most half of all jobs.
+func (p *Pool) countJob(n fsm.Namespace, change int) (minority bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.totalJobs += change
+	if p.jobs[n] += change; p.jobs[n] == 0 {
+		delete(p.jobs, n)
+	}
+	return 2*p.jobs[n] <= p.totalJobs
 }
 
 // runCheck is like run, but if ctx ends, the check continues in the background until its own time limit.

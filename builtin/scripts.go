@@ -65,6 +65,7 @@ func jobOf(l fsm.Leased) (j Job, err error) {
 	if err := json.Unmarshal(l.Input, &j); err != nil {
 		return j, fmt.Errorf("not a job: %w", err)
 	}
+	j.namespace = l.Task.Namespace()
 	if j.Now == 0 {
 		j.Now = int64(l.Scheduled)
 	}

@@ -103,7 +103,8 @@ func NewWorkers(name string, parking Parking, proposer Proposer, log *slog.Logge
 	return NewNamespaceWorkers(name, parking, proposer, log, func() map[fsm.Namespace][]Kind { return only })
 }
 
-// NewNamespaceWorkers is NewWorkers for a changing set of namespaces, which share the Room of each kind.
+// NewNamespaceWorkers is NewWorkers for a changing set of namespaces, which share the Room of each kind. While all of
+// those slots are in use, a namespace that has few of them gets reserve slots.
 func NewNamespaceWorkers(name string, parking Parking, proposer Proposer, log *slog.Logger, kinds func() map[fsm.Namespace][]Kind) *Workers {
 	return &Workers{name: name, kinds: kinds, parking: parking, proposer: proposer, log: log}
 }
@@ -122,7 +123,7 @@ func (w *Workers) Run(ctx context.Context, stop <-chan struct{}) {
 		}
 	})
 	for i, k := range w.kinds()[fsm.DefaultNamespace] {
-		b := &bench{Workers: w, index: i, room: k.Room, reports: make(chan struct{}, maxReports)}
+		b := &bench{Workers: w, index: i, room: k.Room, reports: make(chan struct{}, maxReports), held: map[fsm.Namespace]int{}}
 		running.Go(func() { b.run(ctx, parked) })
 	}
 	running.Wait()
@@ -135,9 +136,11 @@ type bench struct {
 	room    int
 	reports chan struct{} // a place for each answer under way
 
-	mu     sync.Mutex
-	stream fsm.StreamID // the newest one
-	busy   int          // the leases of all streams that occupy a slot
+	mu       sync.Mutex
+	stream   fsm.StreamID          // the newest stream of the shared slots
+	busy     int                   // the leases that occupy a shared slot
+	held     map[fsm.Namespace]int // the leases that occupy a shared slot or a reserve slot
+	reserves reserves              // of the newest stream
 }
 
 func (w *bench) run(ctx, parked context.Context) {
@@ -171,7 +174,7 @@ func (w *bench) served() (kinds map[fsm.Namespace]*Kind, queues []fsm.Queue) {
 	return kinds, queues
 }
 
-// whileServed returns a context that ends when the queues to serve have changed.
+// whileServed returns a context that ends when the queues to serve have changed. Until then, it reviews the reserves periodically.
 func (w *bench) whileServed(parked context.Context, queues []fsm.Queue) (context.Context, context.CancelFunc) {
 	open, shut := context.WithCancel(parked)
 	go func() {
@@ -180,6 +183,7 @@ func (w *bench) whileServed(parked context.Context, queues []fsm.Queue) (context
 			if _, now := w.served(); !slices.Equal(now, queues) {
 				return
 			}
+			w.reviewReserves()
 		}
 	}()
 	return open, shut
@@ -187,33 +191,47 @@ func (w *bench) whileServed(parked context.Context, queues []fsm.Queue) (context
 
 // serve parks once and starts each task that is leased, until open ends, or the stream.
 func (w *bench) serve(ctx, parked, open context.Context, kinds map[fsm.Namespace]*Kind, queues []fsm.Queue, tasks *sync.WaitGroup) error {
+	start := func(l fsm.Leased, shared bool) {
+		tasks.Go(func() { w.do(ctx, parked, kinds[l.Task.Namespace()], l, shared) })
+	}
 	w.mu.Lock()
 	stream, leases, err := w.parking.Park(open, fsm.SlotSpec{Worker: w.name, Queues: queues, Credit: w.room - w.busy})
-	w.stream = stream
+	w.stream, w.reserves = stream, w.newReserves(open, kinds, tasks, start)
+	w.fillReservesLocked()
 	w.mu.Unlock()
+	defer w.endReserves()
 	if err != nil {
 		return err
 	}
 	for l := range leases {
 		w.mu.Lock()
 		w.busy++
+		w.held[l.Task.Namespace()]++
+		w.fillReservesLocked()
 		w.mu.Unlock()
-		tasks.Go(func() { w.do(ctx, parked, kinds[l.Task.Namespace()], l) })
+		start(l, true)
 	}
 	return errors.New("the task stream of a built-in worker ended")
 }
 
-// freeSlot gives a slot to the newest stream, which may not be the one that has received the lease.
-func (w *bench) freeSlot() {
+// freeSlot frees the slot of a lease. A shared slot goes to the newest stream, which may not be the one that has
+// received the lease.
+func (w *bench) freeSlot(n fsm.Namespace, shared bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.busy--
-	w.parking.Credit(w.stream, 1)
+	if w.held[n]--; w.held[n] == 0 {
+		delete(w.held, n)
+	}
+	if shared {
+		w.busy--
+		w.parking.Credit(w.stream, 1)
+	}
+	w.fillReservesLocked()
 }
 
 // do answers one lease. Its slot is free again when the work is done, and the answer may
 // bring the next task with it.
-func (w *bench) do(ctx, parked context.Context, k *Kind, l fsm.Leased) {
+func (w *bench) do(ctx, parked context.Context, k *Kind, l fsm.Leased, shared bool) {
 	leased, cancel := w.leased(ctx, k, l)
 	defer cancel()
 	working, stop := context.WithCancel(leased)
@@ -228,9 +246,9 @@ func (w *bench) do(ctx, parked context.Context, k *Kind, l fsm.Leased) {
 	case <-leased.Done():
 	}
 	if done && (&fsm.Command{Body: answer}).Size() > fsm.MaxCommandBytes {
-		defer w.freeSlot() // maxReports of that size would not fit the memory
+		defer w.freeSlot(l.Task.Namespace(), shared) // maxReports of that size would not fit the memory
 	} else {
-		w.freeSlot()
+		w.freeSlot(l.Task.Namespace(), shared)
 	}
 	switch {
 	case done:

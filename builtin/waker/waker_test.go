@@ -34,7 +34,7 @@ func withWaker(t *testing.T, test func(t *testing.T, f *fixture)) {
 		f, start := &fixture{t: t, queue: Queue{Name: "q"}}, time.Now()
 		f.Waker = New(Config{
 			Namespace: "default",
-			Log: slog.New(slog.DiscardHandler), Streams: func(string) []Stream { return f.streams },
+			Log:       slog.New(slog.DiscardHandler), Streams: func(string) []Stream { return f.streams },
 			Invoke: func(ctx context.Context, _, id string, _ []byte) (int, []byte, error) {
 				f.mu.Lock()
 				f.ids, f.seconds = append(f.ids, id), append(f.seconds, int(time.Since(start).Seconds()))
