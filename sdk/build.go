@@ -1,13 +1,13 @@
 package pawl
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"os"
 	"slices"
-
-	"google.golang.org/protobuf/proto"
+	"strings"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/sdk/internal/replay"
@@ -16,8 +16,12 @@ import (
 // WithBuild makes the worker part of a build, such as "shop/4f2a". An execution and its steps stay on the build that
 // started it, and a build gets new executions only after "pawl build promote". An empty name means no build.
 //
-// The default is the environment variable PAWL_BUILD, except in a cluster of package sdktest. Run returns an error if
-// the worker also has WithDomain, or if the build already exists with other declarations.
+// A name without an id, such as "shop", only names the application. The worker is then not pinned, and is deployed by a
+// rolling restart. The application's own steps, compensations and entities never run in another application.
+//
+// The default is the environment variable PAWL_BUILD, except in a cluster of package sdktest. The variable also
+// overrides a name without an id if it selects a build of that application, such as "shop/4f2a" for "shop".
+// Run returns an error if the worker has both an id and WithDomain, or if the build already exists with other declarations.
 func WithBuild(name string) WorkerOption {
 	return workerOption(func(o *workerOptions) { o.build, o.buildIsSet = name, true })
 }
@@ -30,13 +34,30 @@ func OnBuild(name string) StartOption {
 
 // useBuildFromEnvironment applies PAWL_BUILD, unless WithBuild has overridden it.
 func (o *workerOptions) useBuildFromEnvironment() {
-	if !o.buildIsSet {
-		o.build = os.Getenv("PAWL_BUILD")
+	build := os.Getenv("PAWL_BUILD")
+	if name := o.application(); !o.buildIsSet || name != "" && strings.HasPrefix(build, name+"/") {
+		o.build = build
 	}
 }
 
+// pinnedBuild returns the worker's build if it has an id, and otherwise "".
+func (o *workerOptions) pinnedBuild() string {
+	if strings.Contains(o.build, "/") {
+		return o.build
+	}
+	return ""
+}
+
+// application returns the name of the worker's application if the worker is not pinned, and otherwise "".
+func (o *workerOptions) application() string {
+	if o.pinnedBuild() != "" {
+		return ""
+	}
+	return o.build
+}
+
 func (o *workerOptions) checkBuild() error {
-	if o.build != "" && o.domain != "" {
+	if o.pinnedBuild() != "" && o.domain != "" {
 		return fmt.Errorf(`a worker cannot have both the build %q and the domain %q; remove WithDomain, or unset PAWL_BUILD or pass WithBuild("")`, o.build, o.domain)
 	}
 	return nil
@@ -44,26 +65,35 @@ func (o *workerOptions) checkBuild() error {
 
 // queueDomain returns the prefix of the worker's queues, which may be empty.
 func (o *workerOptions) queueDomain() string {
-	if o.build != "" {
-		return o.build
-	}
-	return o.domain
+	return cmp.Or(o.pinnedBuild(), o.domain)
 }
 
 // stepQueueDomain returns the prefix of the queues that WithStepDomain adds, or "".
 func (o *workerOptions) stepQueueDomain() string {
-	if o.build != "" && o.stepDomain != "" {
+	if o.pinnedBuild() != "" && o.stepDomain != "" {
 		return o.build + "@" + o.stepDomain
 	}
 	return o.stepDomain
 }
 
-// registerBuildAgain runs before a reconnect, because a cluster that was restored from a backup may lack the build.
+// registerBuildAgain runs before a reconnect, because a cluster that was restored from a backup may lack the build
+// or the named application.
 func (w *Worker) registerBuildAgain(ctx context.Context) error {
 	if w.options.build == "" {
 		return nil
 	}
-	return w.registration().run(ctx, w.servedHandlers())
+	return w.registration().registerName(ctx, w.servedHandlers())
+}
+
+// registerName registers the build or the named application. It does nothing for a program that has neither.
+func (r registration) registerName(ctx context.Context, handlers map[string]*handler) error {
+	switch {
+	case r.build != "":
+		return r.retry(ctx, func(ctx context.Context) error { return r.sendBuild(ctx, handlers) })
+	case r.application != "":
+		return r.retry(ctx, func(ctx context.Context) error { return r.sendApplication(ctx, handlers) })
+	}
+	return nil
 }
 
 // sendBuild registers all handlers in one request. A handler from Handle counts as a step without options.
@@ -81,15 +111,10 @@ func (r registration) sendBuild(ctx context.Context, handlers map[string]*handle
 			req.Functions = append(req.Functions, r.buildFunction(h.function))
 			continue
 		}
-		step := &apiv1.StepDefaults{Name: name}
-		if h.step != nil {
-			proto.Merge(step, h.step.defaults)
-			step.Fields = payloadFields(h.step.input, h.step.result)
-			if r.hasStepDomain {
-				req.DomainSteps = append(req.DomainSteps, name)
-			}
+		if h.step != nil && r.hasStepDomain {
+			req.DomainSteps = append(req.DomainSteps, name)
 		}
-		req.Steps = append(req.Steps, step)
+		req.Steps = append(req.Steps, h.stepRegistration())
 	}
 	resp, err := r.client.builds.Register(ctx, req)
 	if err != nil {

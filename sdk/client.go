@@ -47,6 +47,8 @@ type Client struct {
 	caller      *caller
 	features    atomic.Pointer[[]string] // that the cluster has confirmed
 
+	callWarnings loggedTexts
+
 	definitions  apiv1client.DefinitionServiceClient
 	policies     apiv1client.PolicyServiceClient
 	executions   apiv1client.ExecutionServiceClient

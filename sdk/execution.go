@@ -323,7 +323,7 @@ func (e *Execution[Out]) SignalWithKey(ctx context.Context, ref, key string, pay
 }
 
 // Info returns the execution without its tasks. Its fields include Status, Canceled, Stalled, StallReason,
-// FailedCompensations, CaughtCancellations and ChangedArguments.
+// FailedCompensations, MissingCompensations, CaughtCancellations, ChangedArguments and Application.
 func (e *Execution[Out]) Info(ctx context.Context) (*apiv1.Execution, error) {
 	resp, err := e.client.executions.Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: e.ID})
 	return resp.GetExecution(), e.did("read", err)

@@ -14,6 +14,7 @@ import (
 
 // The optional features of a cluster.
 const (
+	featureApplications          = "applications"
 	featureBuilds                = "builds"
 	featureCancelFinal           = "cancel_final"
 	featureCheckpoints           = "checkpoints"
@@ -80,6 +81,8 @@ func (c *Client) awaitFeature(ctx context.Context, feature string) error {
 
 func describeFeature(feature string) string {
 	switch feature {
+	case featureApplications:
+		return "named applications (a build name without an id)"
 	case featureCancelFinal:
 		return "final cancellations"
 	case featureStallExits:

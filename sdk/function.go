@@ -147,7 +147,7 @@ func startOrRegister[T any](ctx context.Context, c *Client, code *functionCode, 
 	if code == nil || !errors.Is(err, ErrNotFound) {
 		return started, err
 	}
-	if _, refusal := c.register(ctx, code, 0, nil, ""); refusal != nil {
+	if _, refusal := c.register(ctx, code, 0, nil, "", ""); refusal != nil {
 		// Only the error of the start is wrapped, because it tells the caller that no execution exists.
 		return nil, fmt.Errorf("%v; %w", refusal, err)
 	}

@@ -225,7 +225,9 @@ func (l *lane) serve(ctx context.Context) error {
 	alive, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	if l.protocol != 0 {
-		alive = context.WithValue(alive, needsStreamKey{}, true)
+		alive = context.WithValue(alive, needsStreamKey{}, "durable functions")
+	} else if l.worker.options.application() != "" { // A poll cannot carry the name.
+		alive = context.WithValue(alive, needsStreamKey{}, "the workers of a named application")
 	}
 	conn, err := l.worker.client.workers.Work(alive)
 	if err != nil {
@@ -257,6 +259,7 @@ func (l *lane) hello() *apiv1.WorkRequest {
 		Worker: l.name, Stream: l.streams, Queues: l.queues, ReturnOthers: true, FunctionProtocol: l.protocol,
 		LeaseMillis: l.worker.options.lease.Milliseconds(), LeaseOverrides: l.worker.options.leaseOverrides,
 		HeartbeatMillis: heartbeatInterval.Milliseconds(), SharedSteps: l.sharedSteps, OtherFunctions: l.otherFunctions,
+		Application: l.worker.options.application(),
 	}
 	l.markStaleLocked()
 	l.queue = l.queue[:0]
@@ -563,6 +566,7 @@ func (s *workStream) receive() error {
 		l.worker.invocation.noteResponse(l)
 		l.skippedMillis.Store(msg.SkippedMillis)
 		for _, res := range msg.Results {
+			l.worker.client.logCallWarnings(res.GetAdvance().GetCalls())
 			if c, tell := l.answered(res); tell {
 				l.tell(c, res.Error)
 			}

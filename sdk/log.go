@@ -22,6 +22,8 @@ const (
 	maxTaskLines = 10
 	// maxLogged limits the length of a logged reason, because an error may quote a whole response.
 	maxLogged = 2000
+	// maxLoggedTexts limits the memory of a loggedTexts. A program has at most one warning for each function and step.
+	maxLoggedTexts = 1000
 )
 
 // outageLog logs when no node serves a client, and when the cluster is available again.
@@ -50,6 +52,35 @@ func (o *outageLog) complain(began time.Time, err error) {
 func (o *outageLog) answered(n *node) {
 	if o.open.Load() && o.open.CompareAndSwap(true, false) {
 		o.log.Info("cluster is available again", "address", n.host)
+	}
+}
+
+// loggedTexts is the set of messages that a client has logged. The zero value is empty.
+type loggedTexts struct {
+	mu    sync.Mutex
+	texts map[string]bool
+}
+
+// add reports whether text is new. A full set is cleared, so a message may be repeated but is never lost.
+func (l *loggedTexts) add(text string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.texts[text] {
+		return false
+	}
+	if l.texts == nil || len(l.texts) == maxLoggedTexts {
+		l.texts = make(map[string]bool)
+	}
+	l.texts[text] = true
+	return true
+}
+
+// logCallWarnings logs each distinct warning of the cluster about a call once.
+func (c *Client) logCallWarnings(receipts []*apiv1.CallReceipt) {
+	for _, receipt := range receipts {
+		if text := shorten(receipt.Warning); text != "" && c.callWarnings.add(text) {
+			c.log.Warn("the cluster has accepted a call with a warning", "reason", text)
+		}
 	}
 }
 

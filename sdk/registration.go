@@ -30,7 +30,8 @@ var (
 
 // Register sends the functions, triggers and step defaults of ds to the cluster, without serving them. If ds is empty,
 // it sends all declarations. A worker does the same when it starts, so a deployment needs Register only if its workers
-// lack a permission. If PAWL_BUILD is set, Register stores the declarations in that build; see WithBuild.
+// lack a permission. If PAWL_BUILD is set, Register stores the declarations in that build or application; see WithBuild.
+// To set that name in code, or to remove old declarations, use Worker.Register.
 //
 // Register returns ErrPermissionDenied if the client may not make a change, errors.ErrUnsupported if the cluster is too
 // old, and an *Error if a declaration is invalid. Earlier changes stay in effect, and it is safe to call Register again.
@@ -42,34 +43,66 @@ func Register(ctx context.Context, c *Client, ds ...Declaration) error {
 	if err := w.addAll(ds); err != nil {
 		return fmt.Errorf("register: %w", err)
 	}
-	if kit, err := w.findKit(ctx); err != nil {
+	return w.Register(ctx, RegisterOptions{})
+}
+
+// RegisterOptions configures Worker.Register.
+type RegisterOptions struct {
+	// Prune states that the worker has all functions, steps and task handlers of its application. The cluster then removes
+	// the application's other names and triggers, and the client logs each of them. It needs a name without an id (see
+	// WithBuild), no domain, and at least one declaration.
+	Prune bool
+}
+
+// Register is like the function Register, but sends the worker's declarations with its build and its domains. It does
+// not start the worker, and must not be called concurrently with Run.
+func (w *Worker) Register(ctx context.Context, o RegisterOptions) error {
+	w.mu.Lock()
+	clone := &Worker{client: w.client, options: w.options, handlers: maps.Clone(w.handlers)}
+	w.mu.Unlock()
+	kit, err := clone.findKit(ctx)
+	if err != nil {
 		return fmt.Errorf("register: %w", err)
-	} else if kit == nil {
-		w.options.useBuildFromEnvironment()
 	}
-	return registration{client: c, build: w.options.build, explicit: true}.run(ctx, w.handlers)
+	if kit == nil {
+		clone.options.useBuildFromEnvironment()
+	}
+	if err = clone.options.checkBuild(); err == nil && o.Prune {
+		err = clone.options.checkPrune()
+	}
+	if err != nil {
+		return fmt.Errorf("register: %w", err)
+	}
+	if kit != nil {
+		clone.options.useApplicationOfKit(kit)
+	}
+	r := clone.registration()
+	r.explicit, r.prune = true, o.Prune
+	return r.run(ctx, clone.handlers)
 }
 
 // registration sends the declarations of a program to the cluster.
 type registration struct {
 	client *Client
 	health *health // of the worker
-	build  string
-	domain string // of the worker
+	domain string  // of the worker
+	// At most one of build and application is set. A build has an id.
+	build, application string
 	// explicit is set for Register, which fails on a missing permission or an outage. A worker warns or waits instead.
 	explicit      bool
+	prune         bool
 	skipTriggers  bool
 	hasStepDomain bool
 }
 
 func (w *Worker) registration() registration {
-	return registration{client: w.client, health: w.health, build: w.options.build, domain: w.options.domain,
-		hasStepDomain: w.options.stepDomain != "", skipTriggers: w.settings.SkipTriggers}
+	return registration{client: w.client, health: w.health, build: w.options.pinnedBuild(), application: w.options.application(),
+		domain: w.options.domain, hasStepDomain: w.options.stepDomain != "", skipTriggers: w.settings.SkipTriggers}
 }
 
 func (r registration) run(ctx context.Context, handlers map[string]*handler) error {
-	if r.build != "" {
-		return r.retry(ctx, func(ctx context.Context) error { return r.sendBuild(ctx, handlers) })
+	if err := r.registerName(ctx, handlers); err != nil || r.build != "" { // The request of a build has all declarations.
+		return err
 	}
 	var steps []*handler
 	var functions []*functionCode
@@ -116,7 +149,8 @@ func (r registration) retry(ctx context.Context, send func(context.Context) erro
 		case err == nil, ctx.Err() != nil:
 		case errors.Is(err, ErrConflict):
 			firstConflict = cmp.Or(firstConflict, time.Now())
-			again = r.build == "" && time.Since(firstConflict) < enableTime // sendBuild has already waited for its feature.
+			// A build or a named application has already waited for its feature.
+			again = r.build == "" && r.application == "" && time.Since(firstConflict) < enableTime
 		case r.explicit:
 		case !errors.Is(err, errors.ErrUnsupported) && fault(err).passes():
 			again = true
@@ -132,14 +166,13 @@ func (r registration) retry(ctx context.Context, send func(context.Context) erro
 
 // sendSteps also lists the steps without options, which deletes the defaults of earlier code.
 func (r registration) sendSteps(ctx context.Context, steps []*handler, program string) error {
-	req, hasDefaults := &apiv1.RegisterStepsRequest{Domain: r.domain, Program: program}, false
+	req, hasDefaults := &apiv1.RegisterStepsRequest{Domain: r.domain, Program: program, Application: r.application}, false
 	for _, h := range steps {
 		if h.inline {
 			if err := r.client.require(ctx, featureInlineSteps); err != nil {
 				return fmt.Errorf("%s: register step %s: %w", h.step.location, h.name, err)
 			}
 		}
-		defaults := new(apiv1.StepDefaults)
 		if h.step.defaults != nil {
 			feature := featureStepDefaults
 			if h.step.defaults.GetPark() {
@@ -148,10 +181,9 @@ func (r registration) sendSteps(ctx context.Context, steps []*handler, program s
 			if err := r.client.require(ctx, feature); err != nil {
 				return fmt.Errorf("%s: register step %s: %w", h.step.location, h.name, err)
 			}
-			defaults, hasDefaults = proto.CloneOf(h.step.defaults), true
+			hasDefaults = true
 		}
-		defaults.Name, defaults.Fields = h.name, payloadFields(h.step.input, h.step.result)
-		req.Steps = append(req.Steps, defaults)
+		req.Steps = append(req.Steps, h.stepRegistration())
 	}
 	resp, err := r.client.functions.RegisterSteps(ctx, req)
 	if err == nil || !hasDefaults && fault(err).Code == codeUnimplemented {
@@ -161,6 +193,32 @@ func (r registration) sendSteps(ctx context.Context, steps []*handler, program s
 		return fmt.Errorf("%s: register step %s: %w", steps[i].step.location, steps[i].name, err)
 	}
 	return fmt.Errorf("register steps: %w", err)
+}
+
+// stepRegistration describes a step or a task handler to the cluster.
+func (h *handler) stepRegistration() *apiv1.StepDefaults {
+	step := &apiv1.StepDefaults{Name: h.name, Compensation: new("")}
+	if h.step != nil {
+		proto.Merge(step, h.step.defaults)
+		step.Fields = payloadFields(h.step.input, h.step.result)
+		step.Compensation, step.AlsoRemote = new(h.step.compensation), h.isAlsoRemote()
+	}
+	return step
+}
+
+// isAlsoRemote reports whether h serves an own step for which the process also has a remote declaration.
+// The mock of a remote step is not an own step.
+func (h *handler) isAlsoRemote() bool {
+	return h.step != nil && !h.step.remote && declared.isRemote(remoteName{name: h.name})
+}
+
+// warnOfRemoteDeclarations logs the served steps that the process also declares as remote.
+func (w *Worker) warnOfRemoteDeclarations(handlers map[string]*handler) {
+	steps := slices.DeleteFunc(slices.Sorted(maps.Keys(handlers)), func(name string) bool { return !handlers[name].isAlsoRemote() })
+	if len(steps) > 0 {
+		w.client.log.Warn("the program declares a step both as its own and as remote, so its remote calls run its own step; "+
+			"remove one declaration, or rename the own step", "steps", steps)
+	}
 }
 
 func (r registration) sendFunction(ctx context.Context, f *functionCode) error {
@@ -174,7 +232,7 @@ func (r registration) sendFunction(ctx context.Context, f *functionCode) error {
 			list.Triggers = append(list.Triggers, t.message)
 		}
 	}
-	resp, err := r.client.register(ctx, f, replay.Protocol, list, r.domain)
+	resp, err := r.client.register(ctx, f, replay.Protocol, list, r.domain, r.application)
 	if err == nil {
 		return cmp.Or(r.report("function", resp.Settings), r.report("trigger", resp.Triggers))
 	}
@@ -215,11 +273,11 @@ func invalidIndex(err error, field string, length int) (i int, ok bool) {
 
 // register creates the definition of a function if it does not exist, and replaces its triggers unless the list is
 // nil. It fails if the cluster does not support protocol, which is 0 for a client that only starts the function.
-func (c *Client) register(ctx context.Context, f *functionCode, protocol uint32, triggers *apiv1.TriggerList, domain string) (*apiv1.RegisterFunctionResponse, error) {
+func (c *Client) register(ctx context.Context, f *functionCode, protocol uint32, triggers *apiv1.TriggerList, domain, application string) (*apiv1.RegisterFunctionResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, registerTime)
 	defer cancel()
 	req := f.registerRequest(protocol, triggers)
-	req.Domain = domain
+	req.Domain, req.Application = domain, application
 	if resolveTools(req) {
 		if err := c.require(ctx, featureTools); err != nil {
 			return nil, fmt.Errorf("register function %s: %w", f.name, err)

@@ -93,6 +93,10 @@ func NewStep[In, Out any](name string, f func(context.Context, In) (Out, error),
 
 // RemoteStep refers to a step that another program serves. The caller does not see that program's options, so
 // repeat Was, Strict, ReadOnly and CompensatedBy in opts. Retries and timeouts come from the program that serves the step.
+//
+// The argument of CompensatedBy may be a remote step or an own step. Pawl never runs the owner's compensation for a call
+// that does not declare it. The worker logs such a call, and the execution lists it in MissingCompensations; see
+// Execution.Info. If the worker also serves a step with this name, the call runs that step, and the worker logs a warning.
 func RemoteStep[In, Out any](name string, opts ...StepOption) *Step[In, Out] {
 	declared.addRemote(remoteName{name: name})
 	return newStep[In, Out](name, nil, opts)

@@ -37,14 +37,15 @@ type unaryStream struct {
 	calls     sync.WaitGroup
 }
 
-// needsStreamKey marks the context of a worker's stream that polling cannot replace.
+// needsStreamKey marks the context of a worker's stream that polling cannot replace. Its value is the subject
+// of the error message, in the plural.
 type needsStreamKey struct{}
 
 func (c *Client) newUnaryStream(ctx context.Context, spec connect.Spec) *unaryStream {
 	s := &unaryStream{spec: spec, slots: make(chan struct{}, maxUnaryCalls), responses: make(chan proto.Message), closing: make(chan struct{})}
 	s.ctx, s.cancel = context.WithCancelCause(ctx)
-	if ctx.Value(needsStreamKey{}) != nil {
-		s.cancel(&Error{Code: codeNoStreams, Definite: true, Message: "durable functions need a bidirectional HTTP/2 stream, but the path to the " +
+	if subject, ok := ctx.Value(needsStreamKey{}).(string); ok {
+		s.cancel(&Error{Code: codeNoStreams, Definite: true, Message: subject + " need a bidirectional HTTP/2 stream, but the path to the " +
 			"node supports only HTTP/1.1 polling; connect to the nodes directly, or enable HTTP/2 on both sides of the proxy"})
 	}
 	if spec.Procedure == apistub.WorkerServiceWorkProcedure {

@@ -42,14 +42,15 @@ func NewHandler(config HandlerConfig, opts ...WorkerOption) (http.Handler, error
 // A step that outlasts the invocation is canceled, and its attempt fails unless it has saved a new checkpoint. If the
 // step does not return, the handler ends the process, so that the platform cannot freeze the step and resume it later.
 //
-// Handler returns an error if the worker has nothing to serve, or if StepBudget does not fit into MaxDuration.
+// Handler returns an error if the worker has nothing to serve, if WithBuild or PAWL_BUILD has a name without an id,
+// or if StepBudget does not fit into MaxDuration.
 func (w *Worker) Handler(config HandlerConfig) (http.Handler, error) {
 	_, err := newInvocation(config.MaxDuration, config.StepBudget)
 	if err == nil {
 		err = w.begin(func() {})
 	}
 	w.options.useBuildFromEnvironment()
-	if err = cmp.Or(err, w.options.checkBuild()); err != nil {
+	if err = cmp.Or(err, w.options.checkBuild(), w.options.checkServerless()); err != nil {
 		return nil, fmt.Errorf("create handler: %w", err)
 	}
 	config.Secret = cmp.Or(config.Secret, os.Getenv("PAWL_WAKE_SECRET"))

@@ -391,6 +391,7 @@ func (w *Worker) serve(ctx context.Context) error {
 	}
 	w.client.log.Info("worker started", "types", names, "domain", w.options.domain, "worker", w.options.name, "build", w.options.build,
 		"namespace", w.client.effectiveNamespace(ctx))
+	w.warnOfRemoteDeclarations(handlers)
 	for {
 		g := w.client.nodes.generation()
 		err := w.serveGeneration(ctx, g, handlers)

@@ -33,7 +33,8 @@ func (w *Worker) runInKit(ctx context.Context, kit testhook.Kit) error {
 			queues = append(queues, h.queue(w.options.queueDomain()))
 		}
 	}
-	return kit.RunWorker(ctx, testhook.Worker{Queues: queues, Functions: w.functionBodies(), Run: func(ctx context.Context, s testhook.Settings) error {
+	name := w.options.application()
+	return kit.RunWorker(ctx, testhook.Worker{Queues: queues, Functions: w.functionBodies(), Application: name, Run: func(ctx context.Context, s testhook.Settings) error {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		clone := &Worker{client: w.client, options: w.options, health: w.health, handlers: w.handlers, stop: cancel, kit: kit, settings: s}
@@ -42,11 +43,19 @@ func (w *Worker) runInKit(ctx context.Context, kit testhook.Kit) error {
 				opt.applyWorker(&clone.options)
 			}
 		}
+		clone.options.useApplicationOfKit(kit)
 		if w.clone.Store(clone); w.killed.Load() {
 			clone.Kill()
 		}
 		return clone.serve(ctx)
 	}})
+}
+
+// useApplicationOfKit lets the kit replace the application name of a worker that is not pinned.
+func (o *workerOptions) useApplicationOfKit(kit testhook.Kit) {
+	if o.pinnedBuild() == "" {
+		o.build = kit.Application(o.build)
+	}
 }
 
 // servedHandlers returns the handlers that the kit has not left to other workers.

@@ -134,6 +134,9 @@ func Serve(t testing.TB, opts ...Option) *Cluster {
 // process. While such a worker serves a step or function, the kit's worker does not, so steps get the application's
 // resources and middleware. Start it with Work, which waits for that handover. If the application starts it in the
 // background, pass Only(). The kit's worker also omits method steps whose receiver it lacks.
+//
+// If the kit's worker serves anything, the other workers use its application name instead of their own. That name is
+// empty unless WithWorkerOptions sets it. To test several named applications, pass Only() and no mocks.
 func (c *Cluster) Serve(opts ...Option) {
 	c.t.Helper()
 	s := &serving{cluster: c, declared: pawl.Declared()}

@@ -20,6 +20,7 @@ type workerSet struct {
 	serving      *serving // the latest call of Serve; nil before it, and after its end
 	applications []*testhook.Worker
 	fallbacks    []func() // Each stops the current run of a fallback worker, and waits for it.
+	fallbackName *string  // the application name of the latest fallback worker; nil if there is none
 }
 
 // Worker.Run passes its context to RunWorker, which identifies the kit's own calls by these keys.
@@ -68,6 +69,17 @@ func (c *Cluster) launch(ctx context.Context, w *pawl.Worker) {
 func (ws *workerSet) Mock(step string) any {
 	mock, _ := ws.mocks.Load(step)
 	return mock
+}
+
+// Application implements testhook.Kit. A fallback worker exchanges queues with the other workers, so all of them must
+// belong to one application. Otherwise the owner of a name could stop serving it, and its tasks would wait.
+func (ws *workerSet) Application(own string) string {
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	if ws.fallbackName != nil {
+		return *ws.fallbackName
+	}
+	return own
 }
 
 // RunWorker implements testhook.Kit.
@@ -122,6 +134,7 @@ func (ws *workerSet) runFallback(ctx context.Context, s *serving, w testhook.Wor
 			settings.Omit = append(settings.Omit, application.Queues...)
 		}
 		if slot < 0 {
+			ws.fallbackName = &w.Application
 			slot, ws.fallbacks = len(ws.fallbacks), append(ws.fallbacks, nil)
 		}
 		ws.fallbacks[slot] = func() {

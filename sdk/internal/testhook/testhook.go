@@ -18,6 +18,8 @@ type Kit interface {
 	RunWorker(ctx context.Context, w Worker) error
 	// Mock returns the pawl.Declaration that replaces the step or function of a queue, or nil.
 	Mock(queue string) any
+	// Application returns the application name that a worker uses instead of its own. Both names may be empty.
+	Application(own string) string
 	// WarnOfIgnoredCancel reports that a function has continued without testing for the cancellation that it received at location.
 	WarnOfIgnoredCancel(function, location string)
 }
@@ -28,6 +30,8 @@ type Worker struct {
 	Queues []string
 	// Functions lists its functions and methods.
 	Functions []clockscan.Function
+	// Application is the name of its application. It is empty if the worker is unnamed or pinned to a build.
+	Application string
 	// Run runs a new copy of the worker. Its calls must not overlap.
 	Run func(context.Context, Settings) error
 }
