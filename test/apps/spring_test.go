@@ -2,11 +2,16 @@ package apps
 
 import (
 	"context"
+	"database/sql"
 	"flag"
 	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/pawlhq/pawl/internal/testwait"
 	pawl "github.com/pawlhq/pawl/sdk"
@@ -16,12 +21,7 @@ var javaBinary = flag.String("java", "java", "the java command, version 21 or la
 
 func TestSpringServiceRunsAStepOnceThroughACrash(t *testing.T) {
 	t.Parallel()
-	db, source := startPostgres(t).newDatabase(t, "postgresql")
-	u, err := url.Parse(source)
-	check(t, err)
-	password, _ := u.User.Password()
-	a := newApplication(t, "spring", "SPRING_DATASOURCE_URL=jdbc:postgresql://"+u.Host+u.Path,
-		"SPRING_DATASOURCE_USERNAME="+u.User.Username(), "SPRING_DATASOURCE_PASSWORD="+password)
+	a, db := newSpringApplication(t)
 	a.start(installed(t, "pawl"), "definition", "apply", "create_invoice.json").mustSucceed()
 	a.start(installed(t, "python"), "checkout.py")
 	startService := func() *process { return a.start(*javaBinary, "-XX:TieredStopAtLevel=1", "-jar", "target/billing.jar") }
@@ -38,7 +38,7 @@ func TestSpringServiceRunsAStepOnceThroughACrash(t *testing.T) {
 		defer cancel()
 		return run.Wait(ctx)
 	}
-	_, err = result(checkout("A", 500))
+	_, err := result(checkout("A", 500))
 	check(t, err)
 	if _, err := result(checkout("A", 600)); err == nil || !strings.Contains(err.Error(), "another amount") {
 		t.Errorf("got %v, want the step's terminal error", err)
@@ -60,4 +60,37 @@ func TestSpringServiceRunsAStepOnceThroughACrash(t *testing.T) {
 		t.Errorf("got %d invoices and the number %d, want 2 invoices and the number of order B", all, number)
 	}
 	service.stop(syscall.SIGTERM)
+}
+
+func TestSpringCommandsOfTheManualRunAsPrinted(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../docs/frameworks.md")
+	check(t, err)
+	_, section, _ := strings.Cut(string(page), "\n## Spring Boot\n")
+	_, commands, _ := strings.Cut(section, "```sh\n")
+	commands, _, _ = strings.Cut(commands, "```")
+	java, err := exec.LookPath(*javaBinary)
+	check(t, err)
+	a, db := newSpringApplication(t)
+	a.environment = append(a.environment, "PATH="+filepath.Dir(installed(t, "pawl"))+":"+filepath.Dir(java)+":"+os.Getenv("PATH"))
+	shell := a.start("bash", "-ec", "trap 'kill $(jobs -p)' EXIT\n"+commands)
+	select {
+	case <-shell.exited:
+	case <-time.After(3 * testwait.Timeout): // includes the start of a JVM
+		t.Fatal("the commands have not finished")
+	}
+	shell.mustSucceed()
+	if got := count(t, db, "invoices WHERE order_id = 'A1' AND cents = 500"); got != 1 {
+		t.Errorf("got %d invoices, want 1", got)
+	}
+}
+
+func newSpringApplication(t *testing.T) (*application, *sql.DB) {
+	db, source := startPostgres(t).newDatabase(t, "postgresql")
+	u, err := url.Parse(source)
+	check(t, err)
+	password, _ := u.User.Password()
+	a := newApplication(t, "spring", "SPRING_DATASOURCE_URL=jdbc:postgresql://"+u.Host+u.Path,
+		"SPRING_DATASOURCE_USERNAME="+u.User.Username(), "SPRING_DATASOURCE_PASSWORD="+password)
+	return a, db
 }
