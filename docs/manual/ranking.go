@@ -30,7 +30,7 @@ var (
 	// identifier matches a query that cannot be an ordinary word.
 	identifier = regexp.MustCompile(`[_.(@]|[a-z][A-Z]`)
 	// moduleQualifier matches the module before an SDK name.
-	moduleQualifier = regexp.MustCompile(`^@?(pawl\w*|sdktest)\.((aio|testing|sql|langchain|pydantic_ai|openai_agents)\.)?`)
+	moduleQualifier = regexp.MustCompile(`^@?(pawl\w*|sdktest)\.((aio|testing|sql|langchain|langgraph|pydantic_ai|openai_agents)\.)?`)
 )
 
 // weightOf ranks guides above generated references, the contents and the pages for contributors.

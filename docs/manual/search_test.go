@@ -89,7 +89,7 @@ func TestSearchAnswersApplicationDevelopers(t *testing.T) {
 		"pydantic-ai":          "agents",
 		"inline step":          "steps#inline-steps",
 		"debugger":             "recordings",
-		"LangGraph":            "agents#other-agent-frameworks",
+		"LangGraph":            "agents#langgraph",
 		"get_event":            "from-dbos#replacing",
 		"stale signal":         "from-temporal#discarding-a-stale-signal",
 		"Vercel":               "frameworks#nextjs",

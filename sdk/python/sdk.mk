@@ -6,7 +6,7 @@ PY_CODE = $(PY_SDK) $(PY_EXAMPLES) examples/quickstart/python test/conformance/p
 PY_TEST = PAWL_BINARY='$(CURDIR)/bin/pawl' $(PY_BIN)/python -m pytest -q -p no:cacheprovider -c $(PY_SDK)/pyproject.toml
 PY_CODE += cmd/pawl/scaffold/python test/upgrade/agents web/test
 # "make agents" checks the types of these packages, because it installs their frameworks.
-PY_ADAPTERS = $(PY_SDK)/src/pawl/langchain $(PY_SDK)/src/pawl/openai_agents $(PY_SDK)/src/pawl/pydantic_ai
+PY_ADAPTERS = $(PY_SDK)/src/pawl/langchain $(PY_SDK)/src/pawl/langgraph $(PY_SDK)/src/pawl/openai_agents $(PY_SDK)/src/pawl/pydantic_ai
 
 .PHONY: python-sdk python-sdk-packages python-sdk-build python-sdk-lint python-sdk-test \
   python-sdk-generate python-sdk-dist python-sdk-leak

@@ -8,7 +8,7 @@ LOOPBACK_ONLY = unshare --net $(if $(filter 0,$(shell id -u)),,--map-root-user) 
 LLAMA ?= $(CURDIR)/bin/llama
 TEST_MODEL ?= $(CURDIR)/bin/SmolLM2-135M-Instruct.gguf
 
-.PHONY: agents agents-packages agents-lint agents-test support-chat test-model test-model-packages
+.PHONY: agents agents-packages agents-lint agents-test langgraph langgraph-packages langgraph-test support-chat test-model test-model-packages
 agents: agents-lint program ## the adapters for Pydantic AI, OpenAI Agents and LangChain on a scripted model; needs Python 3.11 with venv
 	$(MAKE) --no-print-directory agents-test
 
@@ -19,12 +19,23 @@ AGENTS_PYTEST = $(AGENTS_ENV) $(if $(shell $(LOOPBACK_ONLY) echo available 2>/de
 AGENTS_SECOND = $(patsubst %,$(AGENTS)/test_%.py,storage recorded_values tool_values mcp_server differential_openai differential_pydantic)
 AGENTS_THIRD = $(patsubst %,$(AGENTS)/test_%.py,forward_only openai_runs pydantic_runs differential_forward)
 AGENTS_FOURTH = $(patsubst %,$(AGENTS)/test_%.py,declared_rules ordinary_patterns langchain repeated_tools)
-AGENTS_FIFTH = $(AGENTS)/test_payment_safety.py
+AGENTS_FIFTH = $(patsubst %,$(AGENTS)/test_%.py,payment_safety langchain_limits)
+AGENTS_SIXTH = $(AGENTS)/test_guarantees.py
 agents-test:
 	$(AGENTS_PYTEST) $(AGENTS_SECOND) & second=$$!; $(AGENTS_PYTEST) $(AGENTS_THIRD) & third=$$!; \
-	  $(AGENTS_PYTEST) $(AGENTS_FOURTH) & fourth=$$!; $(AGENTS_PYTEST) $(AGENTS_FIFTH) & fifth=$$!; \
-	  $(AGENTS_PYTEST) $(AGENTS) $(addprefix --ignore=,$(AGENTS_SECOND) $(AGENTS_THIRD) $(AGENTS_FOURTH) $(AGENTS_FIFTH)); status=$$?; \
-	  wait $$second || status=1; wait $$fourth || status=1; wait $$fifth || status=1; wait $$third && exit $$status
+	  $(AGENTS_PYTEST) $(AGENTS_FOURTH) & fourth=$$!; $(AGENTS_PYTEST) $(AGENTS_FIFTH) & fifth=$$!; $(AGENTS_PYTEST) $(AGENTS_SIXTH) & sixth=$$!; \
+	  $(AGENTS_PYTEST) $(AGENTS) $(addprefix --ignore=,$(AGENTS)/graphs $(AGENTS_SECOND) $(AGENTS_THIRD) $(AGENTS_FOURTH) $(AGENTS_FIFTH) $(AGENTS_SIXTH)); status=$$?; \
+	  wait $$second || status=1; wait $$fourth || status=1; wait $$fifth || status=1; wait $$sixth || status=1; wait $$third && exit $$status
+
+langgraph: langgraph-packages program ## kill LangGraph graphs at every checkpoint; needs Python 3.11 with venv, and PostgreSQL or APPS_POSTGRES=BIN_DIRECTORY
+	$(MAKE) --no-print-directory langgraph-test
+
+# This suite has no network namespace, because PostgreSQL cannot run as the mapped root user.
+langgraph-test:
+	$(AGENTS_ENV) POSTGRES_BIN="$(APPS_POSTGRES)" $(AGENTS_PYTHON) -m pytest $(AGENTS)/graphs
+
+langgraph-packages: agents-packages
+	test -x "$(APPS_POSTGRES)/initdb" || { $(APT_INSTALL) postgresql; } >/dev/null
 
 agents-lint: agents-packages python-sdk-packages
 	MYPYPATH=$(PY_SDK)/src $(PY_BIN)/mypy --config-file $(PY_SDK)/pyproject.toml --cache-dir $(AGENTS)/.mypy_cache \

@@ -2,10 +2,14 @@
 
 import asyncio
 import json
+import sqlite3
 
 import agents
 import harness
 import pytest
+from langgraph.checkpoint.sqlite import SqliteSaver
+from langgraph.graph import START, MessagesState, StateGraph
+from langgraph.types import Command, interrupt
 from pydantic_ai import Agent
 from pydantic_ai.ui.vercel_ai import VercelAIAdapter
 from starlette.requests import Request
@@ -13,6 +17,7 @@ from starlette.responses import Response
 
 import pawl
 from pawl.langchain import create_agent
+from pawl.langgraph import DurableGraph
 from pawl.openai_agents import DurableRunner
 from pawl.pydantic_ai import PawlDurability
 
@@ -63,6 +68,22 @@ clerk = create_agent(chain_model, [look_up, refund], name="clerk")
 @pawl.durable
 async def counter(question: str) -> str:
     return (await clerk.ainvoke({"messages": question}))["messages"][-1].text
+
+
+builder = StateGraph(MessagesState).add_node("ask", lambda _: {"messages": [interrupt("Refund?")]})
+builder.add_edge(START, "ask")
+saver = SqliteSaver(sqlite3.connect(harness.session_file(), check_same_thread=False))
+
+support = DurableGraph(builder.compile(checkpointer=saver), name="support")
+
+
+@pawl.durable
+def support_turn(thread: str, question: str) -> str:
+    config = {"configurable": {"thread_id": thread}}
+    state = support.invoke({"messages": [question]}, config)
+    while "__interrupt__" in state:
+        state = support.invoke(Command(resume=pawl.wait_for("decision", str)), config)
+    return state["messages"][-1].text
 
 
 @pawl.durable
@@ -116,3 +137,9 @@ def test_the_other_adapters_call_their_tool(sandbox, function):
     harness.model.play(harness.call("look_up", order="A1"), "Soon.")
     assert function.run("Where is A1?") == "Soon."
     assert harness.model.tool_results() == ["A1 has shipped"]
+
+
+def test_a_graph_continues_after_its_decision(sandbox) -> None:
+    run = support_turn.start("ticket-1", "Refund A1.")
+    run.signal("decision", "approved")
+    assert run.result() == "approved"

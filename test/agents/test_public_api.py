@@ -18,7 +18,10 @@ DOCUMENTED = {
     "agents.tool_context.ToolContext",
     "langchain_core.exceptions.ModelRefusalError",
     "langchain_core.runnables.config.merge_configs",
+    "langgraph.checkpoint.base.BaseCheckpointSaver",
     "langgraph.checkpoint.memory.InMemorySaver",
+    # These constants are part of the stored format, and separately released checkpointers import them.
+    *(f"langgraph.checkpoint.serde.types.{name}" for name in ("ERROR", "INTERRUPT", "RESUME")),
     "langgraph.store.base.SearchItem",
     "langgraph.store.memory.InMemoryStore",
     "pydantic_ai.exceptions",
@@ -44,6 +47,7 @@ def violations(source):
     own |= {node.attr for node in stored if ast.unparse(node.value) == "self"}
     own |= set(re.findall(r'vars\(self\)\["(\w+)"\] =', source))
     own.add("_asdict")  # a public method of the named tuples that a tool can return
+    own |= {"_replace", "_checkpoint", "_ended"}  # a named tuple's method, and two fields of Pawl's Attempt
     for node in nodes:
         match node:
             case ast.ImportFrom(module=module) if module.partition(".")[0] in FRAMEWORKS:
@@ -58,7 +62,7 @@ def violations(source):
                     yield name
 
 
-@pytest.mark.parametrize("adapter", ["_agents", "langchain", "openai_agents", "pydantic_ai"])
+@pytest.mark.parametrize("adapter", ["_agents", "langchain", "langgraph", "openai_agents", "pydantic_ai"])
 def test_an_adapter_uses_only_public_names(adapter):
     files = list((PACKAGE / adapter).glob("*.py"))
     assert files

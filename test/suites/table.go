@@ -58,6 +58,7 @@ var ciTests = []suite{
 		goTests: []string{"test/ledger ^TestLedger$"}},
 	{target: "ledger-releases", sample: "PAWL_RUNS=3", budget: 30 * seconds, download: sdkPackages, build: sdkBuilds},
 	{target: "chaos", sample: "CHAOS_RUNS=sample", budget: 1 * minutes, download: "go-packages", build: "chaos-build"},
+	{target: "langgraph-test", budget: 4 * minutes, download: "langgraph-packages", build: "program", otherTests: []string{"test/agents/graphs"}},
 	{target: "console-test", sample: "CONSOLE_TESTS=function,logic,repair,stall", budget: 90 * seconds,
 		download: "go-packages console-packages chromium-packages python-sdk-packages", build: "program python-sdk-build test-tools"},
 	{target: readmeSuite, budget: 150 * seconds, download: "go-packages", build: "test-build",
@@ -160,7 +161,7 @@ var packaging = []suite{
 var beforeSearch = []suite{
 	{target: "conformance", sample: "RULES=classic MODES=replay,faults", budget: 330 * seconds, download: sdkPackages, build: sdkBuilds,
 		goTests: []string{"test/conformance Conformance"}},
-	{target: "ledger-releases", sample: "PAWL_RUNS=72", budget: 4 * minutes, download: sdkPackages, build: sdkBuilds, goTests: []string{"test/ledger ^TestLedger$"}},
+	{target: "ledger-releases", sample: "PAWL_RUNS=108", budget: 330 * seconds, download: sdkPackages, build: sdkBuilds, goTests: []string{"test/ledger ^TestLedger$"}},
 }
 
 // onDemandSuites take too long for the gate, draw new seeds, need data that is not in the repository, or write files to it.

@@ -30,7 +30,7 @@ LAYERS = [
     "_callbacks _entities _explore _in_function _inline _mocks _parallel _recording _requests"
     " _step_environment _untracked",
     "_agents _serverless",
-    "aio langchain openai_agents pydantic_ai sql testing",
+    "aio langchain langgraph openai_agents pydantic_ai sql testing",
     "__init__ _pytest_plugin",
 ]
 LEVELS = {name: level for level, names in enumerate(LAYERS) for name in names.split()}

@@ -1,0 +1,400 @@
+"""Durable LangGraph graphs. Install the extra `langgraph` and a checkpointer with a database. Tested with 1.3.6.
+
+**Retries.** One invocation is one step. A retry continues from the last checkpoint, and repeats the unfinished nodes.
+The function gets a node's `Terminal` as `StepFailed`. Other errors are retried, but the recursion limit parks the call.
+After a cancellation or a lost lease, no further node or tool starts.
+
+**Idempotency keys.** `pawl.attempt().idempotency_key` identifies the current tool call, or else the run of the node or
+`@task`. It stays the same in retries and resumes. Put each effect into its own tool or node, and call the model in an
+earlier node. A tool call without an id is identified by its arguments. A subgraph with its own thread has no keys.
+**MCP tools send no key, and a model may repeat a tool if a handler shows it the error.**
+
+**Threads.** Run one invocation of a thread at a time, for example with an execution key. The call is parked if another
+invocation advances its thread, or if a resume finds no interrupt. Check the thread's state, and then resolve the call
+with `--error`, or with `--result` and the output. Without a `thread_id`, each call gets a new thread.
+
+**Stored data.** The step stores the thread id and the output, which cannot contain bytes. `masked_fields` applies, and
+tool messages and text with JSON objects are always masked. Use `output_keys` to keep a long history out of each result.
+
+**Limits.** Streaming and time travel are refused, but a node can call `pawl.emit`. Subgraphs cannot have static
+breakpoints, or set `checkpointer` to True or False. A replay does not restore a node's changes to the `context`.
+"""
+
+import asyncio
+import concurrent.futures
+import contextlib
+import contextvars
+import copy
+import json
+import re
+import sqlite3
+import threading
+import uuid
+from collections.abc import Callable, Iterator
+from typing import Any, NoReturn, Unpack, cast
+
+from langchain_core.callbacks import BaseCallbackHandler
+from langchain_core.runnables import RunnableConfig, ensure_config
+from langchain_core.runnables.config import merge_configs
+from langgraph.checkpoint.base import BaseCheckpointSaver
+from langgraph.checkpoint.memory import InMemorySaver
+from langgraph.checkpoint.serde.types import ERROR, INTERRUPT, RESUME
+from langgraph.errors import GraphDrained, GraphInterrupt, GraphRecursionError, is_invalid_resume
+from langgraph.pregel import Pregel
+from langgraph.types import Command
+from pydantic import ValidationError
+
+from pawl._agents.exact_types import apply_tags, pack_value
+from pawl._agents.provider_errors import end_retries_of_permanent_errors
+from pawl._agents.steps import Record, StepOptions, Unsupported, call_step, in_function_code, is_forward_only
+from pawl._errors import Defect, Exhausted, Failure, StepFailed, Terminal
+from pawl._in_function import raise_if_canceled
+from pawl._inline import InlineStep, inline_step, set_on_error
+from pawl._payload import MASKED_KEY
+from pawl._replay.branches import current_branch
+from pawl._replay.event_loop import TaskBranch
+from pawl._worker.attempt import attempt, checkpoint, current_attempt, flush, flush_async, last_checkpoint
+
+__all__ = ["DurableGraph"]
+
+_COMMAND = str(uuid.UUID(int=0))  # LangGraph stores the writes of a Command under this task id.
+_LATEST: RunnableConfig = {"configurable": {"checkpoint_id": None}}
+_SQLITE_FILE = "SELECT file FROM pragma_database_list WHERE name = 'main'"
+
+
+class DurableGraph:
+    """A compiled graph, an entrypoint or an agent for a forward-only function. Outside a function, it runs as usual.
+
+    Args:
+        graph: The graph. Its subgraphs and sub-agents need no change. Create this object at module level.
+        name: The prefix of the name of `step`, which is `NAME.graph`.
+        checkpointer: Opens a checkpointer for each attempt, as in `lambda: AsyncPostgresSaver.from_conn_string(url)`.
+            Use it for an async checkpointer, which needs a running event loop. The default is the graph's own.
+        **options: retries, timeout, total_timeout, park and on_error, which apply to the whole invocation.
+    """
+
+    def __init__(
+        self, graph: Any, *, name: str, checkpointer: Callable[[], Any] | None = None, **options: Unpack[StepOptions]
+    ) -> None:
+        if not isinstance(graph, Pregel) or not (checkpointer is None or callable(checkpointer)):
+            raise TypeError("graph must be a compiled graph, and checkpointer must be a callable that opens one")
+        if checkpointer is None:
+            _check_saver(graph.checkpointer)
+        for path, subgraph in graph.get_subgraphs(recurse=True):
+            if isinstance(subgraph, Pregel) and (subgraph.interrupt_before_nodes or subgraph.interrupt_after_nodes):
+                raise Unsupported(f"a breakpoint in the subgraph {path}", "a retry could skip it, so call interrupt")
+        self.graph: Pregel[Any, Any, Any, Any] = graph
+        self._open = checkpointer or (lambda: contextlib.nullcontext(graph.checkpointer))
+        on_error = options.pop("on_error", None)
+        self.step: InlineStep[Any] = inline_step(f"{name}.graph", **cast(Record, options))
+        set_on_error(self.step, on_error)
+
+    def invoke(self, input: Any, config: RunnableConfig | None = None, **options: Any) -> Any:
+        """Like the graph's `invoke`, for a def function. Call its other methods, such as `get_state`, in a step."""
+
+        def execute() -> Any:
+            with self._open() as saver:
+                graph = self.graph.copy({"checkpointer": saver})
+                if isinstance(current_attempt.get(), _GraphAttempt | None):
+                    return graph.invoke(input, config, **options)
+                run = _Run(graph, config, options)
+                state = graph.get_state(run.thread)
+                start = run.plan(input, state, graph.get_state(state.parent_config or run.thread))
+                with run.guarded_graph() as guarded:
+                    return guarded.invoke(start, run.config, **run.options)
+
+        if not in_function_code():
+            return self._call_directly(execute)
+        if isinstance(current_branch.get(), TaskBranch):
+            raise Unsupported("invoke in an async def function", "await ainvoke, and use an async checkpointer")
+        raise_if_canceled()
+        try:
+            return self._restore(self.step(lambda: _record(execute()), input=self._input(input, config, options)))
+        except StepFailed:
+            raise_if_canceled()
+            raise
+
+    async def ainvoke(self, input: Any, config: RunnableConfig | None = None, **options: Any) -> Any:
+        """Like the graph's `ainvoke`, for an async def function. The checkpointer must be async."""
+
+        async def execute(convert: Callable[[Any], Any] = lambda output: output) -> Any:
+            async with self._open() as saver:
+                graph = self.graph.copy({"checkpointer": saver})
+                if isinstance(current_attempt.get(), _GraphAttempt | None):
+                    return await graph.ainvoke(input, config, **options)
+                run = _AsyncRun(graph, config, options)
+                state = await graph.aget_state(run.thread)
+                if query := getattr(getattr(saver, "conn", None), "execute_fetchall", None):  # aiosqlite
+                    _check_saver(saver if (await query(_SQLITE_FILE))[0][0] else None)
+                start = run.plan(input, state, await graph.aget_state(state.parent_config or run.thread))
+                with run.guarded_graph() as guarded:
+                    return convert(await guarded.ainvoke(start, run.config, **run.options))
+
+        if not in_function_code():
+            return await self._call_directly(execute)
+        return self._restore(await call_step(self.step, lambda: execute(_record), self._input(input, config, options)))
+
+    def __getattr__(self, name: str) -> NoReturn:
+        raise AttributeError(f"a DurableGraph has only invoke and ainvoke; outside a function, use its graph.{name}")
+
+    def _call_directly(self, execute: Callable[[], Any]) -> Any:
+        if not isinstance(current := current_attempt.get(), _GraphAttempt | None):
+            raise Defect(f"the step {current.step} cannot run {self.step.name}; invoke the graph in the function")
+        return execute() if current else self.step(execute)  # A test kit gives the step an attempt.
+
+    def _input(self, input: Any, config: RunnableConfig | None, options: Record) -> Record:
+        if not is_forward_only():
+            raise Unsupported("a graph in a classic function", "declare the function with @pawl.durable")
+        settings = merge_configs(self.graph.config, config).get("configurable", {})
+        if options.get("stream_mode", "values") != "values" or settings.get("checkpoint_id"):
+            raise Unsupported("streaming or time travel", "remove stream_mode and checkpoint_id")
+        if getattr(input, "goto", None) and (options.get("interrupt_after") or self.graph.interrupt_after_nodes):
+            raise Unsupported("goto with interrupt_after", "a retry could skip the breakpoint, so call interrupt")
+        return {"thread_id": str(settings.get("thread_id", ""))}
+
+    def _restore(self, record: Any) -> Any:
+        if not isinstance(record, dict) or "$output" not in record:  # A mock or an operator has supplied the output.
+            return record
+        value = json.loads(json.dumps(record["$output"]), object_hook=lambda item: item.get(MASKED_KEY, item))
+        return apply_tags(value, record.get("tags"), self.step.name)
+
+
+def _check_saver(saver: Any) -> None:
+    connection = getattr(saver, "conn", None)
+    lacks_file = isinstance(connection, sqlite3.Connection) and not connection.execute(_SQLITE_FILE).fetchall()[0][0]
+    if lacks_file or isinstance(saver, InMemorySaver | bool | None):
+        raise Unsupported("a graph without a persistent checkpointer", "use PostgreSQL, or SQLite with a file")
+
+
+def _record(output: Any) -> Record:
+    try:
+        packed = pack_value(output)
+    except (TypeError, ValueError):
+        raise Exhausted("the graph has run, but its output is not JSON data; select data with output_keys") from None
+    return {"$output": _mask(packed.pop("value")), **packed}
+
+
+def _mask(value: Any) -> Any:
+    """Masks the text that can quote a masked field, because the server finds fields only in objects."""
+    if isinstance(value, dict):
+        is_tool = value.get("type") == "tool"
+        return {key: {MASKED_KEY: item} if is_tool and key == "content" else _mask(item) for key, item in value.items()}
+    if isinstance(value, list):
+        return list(map(_mask, value))
+    return {MASKED_KEY: value} if isinstance(value, str) and "{" in value else value
+
+
+class _Run(BaseCallbackHandler):
+    """One attempt. As a callback handler, it identifies each node and tool call, and can prevent its start."""
+
+    run_inline = raise_error = True
+
+    def __init__(self, graph: Any, config: Any, options: Record) -> None:
+        _check_saver(graph.checkpointer)
+        self.attempt, self.graph, self.options = attempt(), graph, {**options, "durability": "sync"}
+        key = self.attempt.idempotency_key
+        self.thread_id = str(merge_configs(graph.config, config).get("configurable", {}).get("thread_id", key))
+        self.thread: RunnableConfig = {"configurable": {"thread_id": self.thread_id}}
+        self.config = merge_configs(config, self.thread, {"metadata": {"pawl_call": key}, "callbacks": [self]})
+        self.step_context, self.lock, self.failures = contextvars.copy_context(), threading.Lock(), list[Exception]()
+        self.at_breakpoint, self.is_command, self.answers = False, False, dict[str, Any]()
+        self.stored, self.used_keys, self.writing = set[str](), set[str](), set[concurrent.futures.Future[None]]()
+        self.scopes: dict[Any, tuple[str, str, dict[str, str]]] = {}  # by run id: task, tool call, the task's calls
+
+    def plan(self, input: Any, state: Any, parent: Any) -> Any:
+        """Returns the input that continues the thread. The step's checkpoint records where the call has started."""
+        head, pending = state.config["configurable"].get("checkpoint_id"), sorted({i.id for i in state.interrupts})
+        self.start = last_checkpoint() or {"base": head, "interrupts": pending, "counts": {}}
+        checkpoint(self.start)
+        if (metadata := state.metadata or {}).get("pawl_call") == self.attempt.idempotency_key:
+            before = self.options.get("interrupt_before") or self.graph.interrupt_before_nodes
+            after = self.options.get("interrupt_after") or self.graph.interrupt_after_nodes
+            for nodes, tasks in ((before, state.tasks), (after, parent.tasks if metadata["source"] == "loop" else ())):
+                self.at_breakpoint |= any(t.name != "__start__" and (nodes == "*" or t.name in nodes) for t in tasks)
+            return None  # With this input, LangGraph would pass a static breakpoint that nobody has seen.
+        if head != self.start["base"] or (not self.start["counts"] and pending != self.start["interrupts"]):
+            _park("has been advanced by another invocation")
+        if input is None and not state.tasks:
+            _park("has no interrupted work to continue")
+        input, self.is_command = copy.deepcopy(input), isinstance(input, Command)  # A replay would not modify it.
+        if not self.is_command or (value := input.resume) is None:
+            return input
+        is_map = isinstance(value, dict) and value and all(re.fullmatch("[0-9a-f]{32}", str(key)) for key in value)
+        self.answers = value if is_map else dict.fromkeys(self.start["interrupts"], value)
+        if not self.answers.keys() <= set(ids := self.start["interrupts"]) or not (is_map or len(ids) == 1):
+            _park(f"has no interrupt that the resume identifies (pending: {len(ids)})")
+        return Command(update=input.update, goto=input.goto, resume=self.answers)  # Ids cannot match a later interrupt.
+
+    @contextlib.contextmanager
+    def guarded_graph(self) -> Iterator[Any]:
+        original, token = self.graph.checkpointer, current_attempt.set(cast(Any, _GraphAttempt(self)))
+        saver: Any = object.__new__(type(type(original).__name__, (_GuardedSaver, type(original)), {"run": self}))
+        vars(saver).update(vars(original))
+        try:
+            with end_retries_of_permanent_errors(raises=False):
+                yield self.graph.copy({"checkpointer": saver})
+        except GraphRecursionError as error:  # Each retry would get a new limit.
+            raise Exhausted(str(error), type=type(error).__name__) from None
+        except AttributeError as error:  # LangGraph 1.3 fails in this way before that subgraph's first node.
+            if "checkpoint_fut" in str(error):
+                raise Defect("a durable graph cannot have a subgraph with checkpointer=False") from None
+            raise
+        finally:
+            current_attempt.reset(token)
+            if self.failures:
+                raise self.failures[0]
+
+    def fail(self, error: Exception) -> NoReturn:
+        """Ends the attempt, even if a node catches the error. LangGraph does not retry or handle GraphDrained."""
+        self.failures.append(error)
+        raise GraphDrained(type(error).__name__)
+
+    def check(self) -> None:
+        if self.attempt.cancel_requested:
+            self.fail(Terminal("the execution was canceled", type="Canceled"))
+        if self.failures or self.attempt.stopping:
+            self.fail(Failure("the step has been stopped"))
+
+    def enter(self, *_: Any, run_id: Any, parent_run_id: Any = None, metadata: Any = None, **__: Any) -> bool:
+        """Reports whether a chain starts a task. Its id and its input depend on the writes in flight, so it waits."""
+        scope, task = self.scopes.get(parent_run_id, ("", "", {})), (metadata or {}).get("langgraph_checkpoint_ns", "")
+        self.scopes[run_id] = scope if task == scope[0] else (task, "", {})
+        if task != scope[0] and self.at_breakpoint:
+            raise GraphInterrupt
+        return bool(task != scope[0])
+
+    def on_chain_start(self, *args: Any, **options: Any) -> Any:
+        if self.enter(*args, **options):
+            concurrent.futures.wait(self.writing.copy())
+            self.check()
+
+    def on_tool_start(self, serialized: Any, input_str: str, *, run_id: Any, **options: Any) -> None:
+        self.check()
+        task, outer, calls = self.scopes.get(options.get("parent_run_id"), ("", "", {}))
+        arguments = json.dumps(options.get("inputs") or input_str, sort_keys=True, default=lambda v: type(v).__name__)
+        call = f"{outer}/{serialized['name']}:{(call_id := options.get('tool_call_id')) or arguments}"
+        while not call_id and calls.setdefault(call, str(run_id)) != str(run_id):
+            call += "+"  # An equal call is running or has succeeded.
+        if call_id and calls.setdefault(call, arguments) != arguments:
+            self.fail(Defect(f"two calls of the tool {serialized['name']} have one id; give each call its own id"))
+        self.scopes[run_id] = task, call, calls
+
+    def on_tool_error(self, error: BaseException, *, run_id: Any, **_: Any) -> None:
+        task, call, calls = self.scopes[run_id]
+        calls.pop(call, None)  # A retry inside the node gets the same key.
+        if isinstance(error, ValidationError) and task + call in self.used_keys and not is_invalid_resume(error):
+            self.fail(error)  # ToolNode would report invalid arguments, and the model would repeat the effect.
+
+    def load(self, config: Any, saved: Any) -> Any:
+        """Hides the writes with which an earlier attempt has applied the Command, so that it takes effect once."""
+        if (namespace := config["configurable"].get("checkpoint_ns")) and ":" not in namespace:
+            self.fail(Defect("a retry could skip a subgraph with checkpointer=True; remove that argument"))
+        if saved and namespace and saved.metadata.get("lc_tool_call_id") != config["metadata"].get("lc_tool_call_id"):
+            self.fail(Failure("the parallel tools of a node have started their subgraphs in another order"))
+        self.stored.add(saved and saved.checkpoint["id"])
+        if saved is None or not self.is_command:
+            return saved
+        counts, writes = self.start["counts"], [write for write in saved.pending_writes if write[0] != _COMMAND]
+        for task, kind, value in writes:
+            if kind == INTERRUPT and any(item.id in self.answers for item in value):
+                counts.setdefault(task, sum(len(write[2]) for write in writes if write[:2] == (task, RESUME)))
+        writes = [(task, kind, value[: counts.get(task)] if kind == RESUME else value) for task, kind, value in writes]
+        updates = [write for write in saved.pending_writes if write[0] == _COMMAND and write[1] != RESUME]
+        kept = [] if namespace else updates[: counts.setdefault(_COMMAND, len(updates))]
+        self.step_context.run(checkpoint, self.start)
+        return saved._replace(pending_writes=kept + writes)
+
+    @contextlib.contextmanager
+    def write(self, checkpoint_id: str = "") -> Iterator[None]:
+        self.writing.add(done := concurrent.futures.Future[None]())
+        done.set_running_or_notify_cancel()
+        try:
+            if self.failures or self.attempt._ended:
+                raise Failure("the step has lost its lease")
+            yield
+            self.stored.add(checkpoint_id)
+        except Exception as error:
+            self.fail(error)
+        finally:
+            self.writing.discard(done)
+            done.set_result(None)
+
+
+class _AsyncRun(_Run):
+    async def on_chain_start(self, *args: Any, **options: Any) -> None:
+        if self.enter(*args, **options):
+            await asyncio.gather(*map(asyncio.wrap_future, self.writing.copy()))
+            self.check()
+
+
+class _GuardedSaver(BaseCheckpointSaver[Any]):
+    run: _Run  # guarded_graph adds this mixin to a copy of the user's checkpointer.
+
+    def get_tuple(self, config: RunnableConfig) -> Any:
+        with self.run.lock:
+            saved = self.run.load(config, super().get_tuple(config))
+        flush()
+        return saved
+
+    async def aget_tuple(self, config: RunnableConfig) -> Any:
+        saved = self.run.load(config, await super().aget_tuple(config))
+        await flush_async()
+        return saved
+
+    def check_parent(self, config: RunnableConfig, head: Any) -> None:
+        if head and head.checkpoint["id"] != config["configurable"].get("checkpoint_id"):  # The write would fork.
+            raise Failure("the graph's thread has changed during this attempt", type="ThreadConflict")
+
+    def put(self, config: RunnableConfig, checkpoint: Any, metadata: Any, new_versions: Any) -> Any:
+        with self.run.write(checkpoint["id"]):
+            self.check_parent(config, super().get_tuple(merge_configs(config, _LATEST)))
+            return super().put(config, checkpoint, metadata, new_versions)
+
+    async def aput(self, config: RunnableConfig, checkpoint: Any, metadata: Any, new_versions: Any) -> Any:
+        with self.run.write(checkpoint["id"]):
+            self.check_parent(config, await super().aget_tuple(merge_configs(config, _LATEST)))
+            return await super().aput(config, checkpoint, metadata, new_versions)
+
+    def put_writes(self, config: RunnableConfig, writes: Any, task_id: str, task_path: str = "") -> None:
+        with self.run.write():
+            super().put_writes(config, _without_partial_output(writes), task_id, task_path)
+
+    async def aput_writes(self, config: RunnableConfig, writes: Any, task_id: str, task_path: str = "") -> None:
+        with self.run.write():
+            await super().aput_writes(config, _without_partial_output(writes), task_id, task_path)
+
+
+class _GraphAttempt:
+    """A proxy for the step's attempt, whose idempotency key depends on the calling node or tool."""
+
+    def __init__(self, run: _Run) -> None:
+        vars(self)["run"] = run
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self.run.attempt, name)
+
+    def __setattr__(self, name: str, value: Any) -> None:
+        if name == "_checkpoint" and value != self.run.attempt._checkpoint:
+            self.run.fail(Defect("a node cannot save a value with pawl.checkpoint; keep it in the graph's state"))
+        setattr(self.run.attempt, name, value)
+
+    @property
+    def idempotency_key(self) -> str:
+        config = ensure_config()
+        task, call, _ = self.run.scopes.get(getattr(config["callbacks"], "parent_run_id", None), ("", "", {}))
+        checkpoints = set(config["configurable"].get("checkpoint_map", {}).values())
+        if not (task and checkpoints and checkpoints <= self.run.stored):  # A task's id depends on these checkpoints.
+            advice = "let each subgraph and tool inherit the checkpointer and the config"
+            self.run.fail(Defect(f"this code has no stored checkpoint, so a retry would change its key; {advice}"))
+        self.run.used_keys.add(task + call)
+        return str(uuid.uuid5(uuid.NAMESPACE_OID, json.dumps([self.run.thread_id, task, call])))
+
+
+def _park(problem: str) -> NoReturn:
+    advice = "check its state, and resolve this call with --error, or with --result and the graph's output"
+    raise Exhausted(f"the graph's thread {problem}; {advice}", type="ThreadConflict")
+
+
+def _without_partial_output(writes: Any) -> Any:
+    """If a node's router fails, LangGraph stores the node's output. A retry would then end the graph at that node."""
+    return list(writes)[next((index for index, write in enumerate(writes) if write[0] == ERROR), 0) :]
