@@ -28,6 +28,7 @@ effects = []  # Tools append their calls.
 class Status:
     code: int
     headers: dict = field(default_factory=dict)
+    error: dict = field(default_factory=dict)
 
 
 @dataclass
@@ -52,7 +53,7 @@ class FaultyHandler(Handler):
     def answer(self, request, reply):
         self.breaks = isinstance(reply, Broken)
         if isinstance(reply, Status):
-            self.send_json(reply.code, {"error": {"message": "scripted error"}}, reply.headers)
+            self.send_json(reply.code, {"error": {"message": "scripted error", **reply.error}}, reply.headers)
         elif isinstance(reply, Events):
             self.send_events(reply.source)
         elif isinstance(reply, dict):

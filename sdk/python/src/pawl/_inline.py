@@ -42,6 +42,7 @@ class InlineStep(Step[..., Any, T]):
 
     _inline = True
     _ref_tag = ""
+    _work_digest = 0
 
     def __init__(self, name: str, returns: Any, caller: FrameType, options: _Options) -> None:
         def run_closure(**_: Any) -> Any:
@@ -102,6 +103,7 @@ class InlineStep(Step[..., Any, T]):
         context.run(current_branch.set, None)
         context.run(current_invocation.set, None)
         call.closure, call.ref_tag = Closure(args[0], context), self._ref_tag
+        call.work_digest = self._work_digest
         call.refusal = call.refusal or compensation_problem(self.name, self.compensation, call.input)
         return call
 
@@ -153,6 +155,13 @@ def with_ref_tag(step: InlineStep[T], tag: str) -> InlineStep[T]:
     tagged = copy.copy(step)
     tagged._ref_tag = tag
     return tagged
+
+
+def with_work_digest(step: InlineStep[T], digest: int) -> InlineStep[T]:
+    """Returns a copy of a step whose calls count as repeats of each other, even if their inputs differ."""
+    marked = copy.copy(step)
+    marked._work_digest = digest
+    return marked
 
 
 def set_on_error(step: InlineStep[Any], on_error: Literal["raise"] | None) -> None:

@@ -61,10 +61,12 @@ def format_object(value: Any) -> Any:
     return json.dumps(value, ensure_ascii=False, separators=(",", ":"))
 
 
-def text_record(output: Any) -> Record:
+def text_record(output: Any, arrays: bool) -> Record:
     """Stores JSON text, such as an MCP result, as objects. A masked copy preserves any whitespace for the model."""
 
     def parse(text: Any) -> Any:
+        if arrays and isinstance(text, str) and text.lstrip().startswith("[") and "{" in text:
+            return parse_object(f'{{"items":{text}}}').get("items", text)
         return value if isinstance(value := parse_object(text), dict) and MASKED_KEY not in value else text
 
     if (parsed := _map_text(output, parse)) == output:

@@ -11,6 +11,7 @@ from typing import Any, NoReturn, TypeVar
 from pawl._agents.billing import Bill
 from pawl._agents.context import context_digest
 from pawl._agents.outputs import ChangedOutput, output_record, restore_output
+from pawl._agents.provider_errors import add_error_class, end_retries_of_permanent_errors
 from pawl._agents.records import prompt_hash
 from pawl._agents.run_history import RunHistory, RunOrder
 from pawl._agents.single_run import note_effect, note_sub_agent_error
@@ -25,8 +26,8 @@ from pawl._agents.steps import (
 )
 from pawl._calls import invocation_of
 from pawl._context import NEEDS_IN_FUNCTION
-from pawl._errors import CallError, Canceled
-from pawl._inline import with_ref_tag
+from pawl._errors import CallError, Canceled, StepFailed
+from pawl._inline import raises_errors, with_ref_tag
 from pawl._payload import MASKED_KEY, causes_of, digest, digest_value, encode, explain, to_json
 from pawl._replay import records
 from pawl._replay.branches import Branch, current_branch
@@ -270,7 +271,11 @@ async def call_model(
         following = {**input, "turn": input["turn"] + 1, **({"prompt": []} if "prompt" in input else {})}
         run.next_turn = digest_value(following, encode(following))
     if is_forward_only():
-        return await call_step(steps.model, functools.partial(_limit_billed_failures, steps, closure), input)
+        try:
+            return await call_step(steps.model, functools.partial(_limit_billed_failures, steps, closure), input)
+        except StepFailed as failure:
+            add_error_class(failure)
+            raise
     pending = _runs().delegated
     delegated = pending.pop(steps.name, Counter())
 
@@ -287,7 +292,8 @@ async def call_model(
 
 
 async def _limit_billed_failures(steps: AgentSteps, closure: Callable[[], Awaitable[Record]]) -> Record:
-    with Bill(steps.model_is_unlimited, is_model_call=True).count_failures():
+    bill = Bill(steps.model_is_unlimited, is_model_call=True)
+    with end_retries_of_permanent_errors(raises_errors(steps.model)), bill.count_failures():
         return await closure()
 
 

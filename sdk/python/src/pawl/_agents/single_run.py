@@ -16,6 +16,7 @@ from pawl._agents.steps import Record, is_forward_only
 from pawl._calls import invocation_of
 from pawl._replay.future import enter
 from pawl._replay.records import Promise
+from pawl._replay.settling import discard_result
 
 
 @dataclass
@@ -72,7 +73,7 @@ def single_run(key: str, input: Record) -> Iterator[ToolRun]:
     if not is_forward_only():
         yield run
         return
-    runs = _runs().setdefault(key, [])
+    runs, machine = _runs().setdefault(key, []), enter("an agent").machine
     for earlier in (item for item in runs if item.effects and input_digest(item.input) == input_digest(input)):
         if earlier.paused:
             run.effects, run.checkpointed, earlier.effects = earlier.effects, earlier.checkpointed, []
@@ -86,8 +87,10 @@ def single_run(key: str, input: Record) -> Iterator[ToolRun]:
     enclosing_runs.set((*outer, run))
     try:
         yield run
-    except BaseException:
+    except BaseException as error:
         run.has_result = False
+        for effect in run.effects if isinstance(error, asyncio.CancelledError) else ():
+            discard_result(machine, effect)
         raise
     finally:
         enclosing_runs.set(outer)

@@ -32,7 +32,7 @@ from pawl._worker.attempt import attempt, emit_async
 Record = dict[str, Any]
 
 _MAX_DELTA_CHARACTERS = 32 << 10  # Even with JSON escapes, a chunk stays below its limit of 256 KiB.
-_MCP_KEY = "pawl/idempotencyKey"
+MCP_KEY = "pawl/idempotencyKey"
 _WRONG_THREAD = "SQLite objects created in a thread"
 
 _mcp_calls: contextvars.ContextVar[Counter[str]] = contextvars.ContextVar("pawl.mcp_calls")  # of the current attempt
@@ -263,7 +263,7 @@ def mcp_metadata(tool: str, arguments: Any, explicit: Record | None) -> Record:
     call = tool if tool == current_tool.get() else f"{tool}:{digest_value(arguments, to_json(arguments))}"
     calls[call] += 1
     key = hashlib.sha256(f"{step_key()}:{call}:{calls[call]}".encode()).hexdigest()[:32]
-    return {_MCP_KEY: key, **(explicit or {})}
+    return {MCP_KEY: key, **(explicit or {})}
 
 
 def usage_record(input: int, output: int) -> Record:

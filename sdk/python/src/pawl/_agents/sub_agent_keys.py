@@ -5,22 +5,20 @@ All tools of such a sub-agent would get the same key, so a provider would discar
 
 import contextlib
 import contextvars
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any, NoReturn, cast
 
 from pawl._context import IN_FUNCTION_CAVEAT, NEEDS_IN_FUNCTION
-from pawl._errors import Terminal
+from pawl._errors import DefectAfterEffect, Terminal
 from pawl._worker.attempt import Attempt, attempt, current_attempt
 
 # The attempt that sub-agents get. It is set only in a tool step of a forward-only function.
 _keyless: contextvars.ContextVar["_KeylessAttempt | None"] = contextvars.ContextVar("pawl.keyless", default=None)
 
 
-class _KeylessAttempt:
-    """A proxy for an attempt. Reading its idempotency key raises an error."""
-
-    def __init__(self, original: Attempt, tool: str) -> None:
-        vars(self).update(original=original, tool=tool, refusal=None)
+class _AttemptProxy:
+    def __init__(self, original: Attempt | None, **members: Any) -> None:
+        vars(self).update(original=original, **members)
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self.original, name)
@@ -28,6 +26,8 @@ class _KeylessAttempt:
     def __setattr__(self, name: str, value: Any) -> None:
         setattr(self.original, name, value)
 
+
+class _KeylessAttempt(_AttemptProxy):
     @property
     def idempotency_key(self) -> NoReturn:
         problem = f"the tool {self.tool} is a step, so all tools of its sub-agent would share one idempotency key"
@@ -39,7 +39,7 @@ class _KeylessAttempt:
 @contextlib.contextmanager
 def refuse_shared_key(tool: str) -> Iterator[None]:
     """Fails a tool step if a sub-agent has asked for its key, even if an error handler has caught the refusal."""
-    _keyless.set(keyless := _KeylessAttempt(attempt(), tool))
+    _keyless.set(keyless := _KeylessAttempt(attempt(), tool=tool, refusal=None))
     try:
         yield
     except Exception:
@@ -70,3 +70,44 @@ def step_key() -> str:
     """Returns the key even in a sub-agent. The caller must derive a different key for each effect."""
     original: Attempt = keyless.original if (keyless := _keyless.get()) else attempt()
     return original.idempotency_key
+
+
+class _SharedKey(str):
+    """The key of an ordinary step. It notes whether a tool has built its own key from it."""
+
+    is_derived = False
+
+    def __format__(self, spec: str) -> str:
+        self.is_derived = True
+        return super().__format__(spec)
+
+    def __add__(self, other: str) -> str:
+        return f"{self}{other}"
+
+    def __radd__(self, other: str) -> str:
+        return f"{other}{self}"
+
+
+class _SharingAttempt(_AttemptProxy):
+    @property
+    def idempotency_key(self) -> str:
+        keys = self.original._tool_keys
+        key, arguments = keys.setdefault(self.tool, (_SharedKey(self.original.idempotency_key), self.arguments))
+        problem = f"all tools of the agent in the step {self.step} share one idempotency key"
+        advice = "await the agent in a forward-only function, or make its graph durable with pawl.langgraph"
+        if arguments != self.arguments and self._forward_only and not key.is_derived:
+            raise DefectAfterEffect(f"{problem}, so a provider would drop this call of {self.tool}; {advice}")
+        if arguments != self.arguments or len(keys) > 1:
+            self.warn(f"{problem}; {advice}")
+        return cast(str, key)
+
+
+@contextlib.contextmanager
+def guard_step_key(tool: str, arguments: Any, warn: Callable[[str], None]) -> Iterator[None]:
+    """Parks an ordinary step that runs a whole agent, before two different calls of one tool use its key."""
+    proxy: Any = _SharingAttempt(current := current_attempt.get(), tool=tool, arguments=arguments, warn=warn)
+    token = current_attempt.set(proxy if type(current) is Attempt else current)
+    try:
+        yield
+    finally:
+        current_attempt.reset(token)

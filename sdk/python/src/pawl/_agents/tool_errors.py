@@ -20,7 +20,7 @@ from pawl._agents.steps import Record, in_function_code, is_forward_only
 from pawl._context import NEEDS_IN_FUNCTION
 from pawl._errors import Defect, PawlError, StepFailed, Terminal
 from pawl._payload import MASKED_KEY, message_of
-from pawl._replay.failures import BOOKKEEPING
+from pawl._replay.failures import BOOKKEEPING, DECLARED
 from pawl._replay.future import enter
 from pawl._replay.results import is_decision
 from pawl._targets import Target
@@ -116,7 +116,7 @@ def restore_error(record: Record, tool: str) -> Exception:
     data = stored if isinstance(stored, dict) else {}  # A recording has a placeholder.
     arguments = [_unpack(item, tool, name) for item in data.get("arguments", [{"value": message}])]
     members = {key: _unpack(item, tool, f"{name}.{key}") for key, item in data.get("attributes", {}).items()}
-    return _create(classes[-1], arguments, message, members)
+    return _create(classes[-1], arguments, message, members | {DECLARED: True})
 
 
 def _create(cls: type[Exception], arguments: list[Any], message: str, members: Record | None = None) -> Exception:

@@ -1,8 +1,11 @@
 """Runs a tool in its step, and applies the step's record in the function."""
 
 import contextlib
+import functools
+import inspect
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterator
+from typing import Any
 
 from pawl._agents.billing import Bill
 from pawl._agents.records import as_tool_record
@@ -13,12 +16,23 @@ from pawl._agents.sub_agent_keys import refuse_shared_key
 from pawl._agents.tool_errors import Classes, declared_errors, is_repeatable
 from pawl._context import current_tool
 from pawl._errors import Defect, Failure, Snooze, StepFailed, Terminal
-from pawl._payload import message_of
+from pawl._inline import with_work_digest
+from pawl._payload import digest_value, message_of, to_json
 
 _USAGE = "delegatedUsage"
 
 # Runs one attempt, and returns its record. It stores the tokens of sub-agents in its argument, even if it fails.
 Attempt = Callable[[Counter[str]], Awaitable[Record]]
+
+
+def as_coroutine_function(target: Any) -> Any:
+    """Wraps a step or a function, so that a framework accepts it as an async tool."""
+
+    @functools.wraps(target, updated=())
+    async def call(*args: Any, **kwargs: Any) -> Any:
+        return await result if inspect.isawaitable(result := target(*args, **kwargs)) else result
+
+    return call
 
 
 async def call_tool_step(steps: AgentSteps, input: Record, declared: Classes, run: Attempt) -> Record:
@@ -38,8 +52,11 @@ async def call_tool_step(steps: AgentSteps, input: Record, declared: Classes, ru
             record = await run(tokens)
         return record | {_USAGE: usage_record(tokens["input"], tokens["output"])} if tokens.total() else record
 
+    step = steps.tool(name)
+    if forward_only and not issubclass(TimeoutError, declared):  # A model gives a repeated call a new id.
+        step = with_work_digest(step, digest_value(work := [name, input["arguments"]], to_json(work)))
     try:
-        record = await call_step(steps.tool(name), closure, input)
+        record = await call_step(step, closure, input)
     except StepFailed as failure:
         if is_repeatable(failure, declared):
             allow_repeat()

@@ -10,7 +10,9 @@ from pawl._replay.scope import Fork
 _BATCHES = "_pawl_batches"
 # The attribute of an exception that lists the effects which were called while it was in flight.
 CLEANUP_CALLS = "_pawl_cleanup_calls"
-BOOKKEEPING = (_BATCHES, CLEANUP_CALLS)
+# The attribute of an error that an agent's tool has declared. It is not a bug, even if its class is KeyError.
+DECLARED = "_pawl_declared"
+BOOKKEEPING = (_BATCHES, CLEANUP_CALLS, DECLARED)
 _MAX_CAUSES = 32
 
 # A forward-only execution makes no call while it handles one of these errors, because they are nearly always bugs.
@@ -40,7 +42,7 @@ def terminal_cause(error: BaseException, depth: int = 0) -> BaseException | None
 
 def is_bug(error: BaseException | None, classes: tuple[type[Exception], ...]) -> bool:
     """Reports whether an error has one of the classes, and is not the result of a decision or a time limit."""
-    if not isinstance(error, classes) or isinstance(error, Dropped | TimeoutError):
+    if not isinstance(error, classes) or isinstance(error, Dropped | TimeoutError) or DECLARED in vars(error):
         return False
     cause = terminal_cause(error)
     return cause is None or isinstance(cause, Defect)

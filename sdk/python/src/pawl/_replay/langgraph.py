@@ -26,8 +26,7 @@ def foreign_graph(caller: FrameType) -> str:
         if frame is not None and _package(frame) == "langgraph" and not inside_agent.get():
             return (
                 "a forward-only function cannot run a LangGraph graph, because a replay would repeat its nodes; "
-                "import create_agent from pawl.langchain, write the graph's control flow as function code, or run "
-                "the whole graph in a step"
+                "make the graph durable with pawl.langgraph, or import create_agent from pawl.langchain"
             )
         frame = frame and frame.f_back
     return ""

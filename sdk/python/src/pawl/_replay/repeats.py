@@ -31,7 +31,7 @@ class Repeats:
         """Notes that the code lacks the outcome of a call, or of the open calls of a branch."""
         call, record = promise.call, promise.record
         if call is not None and record is not None and (call.kind in KEYED or call.kind == CHILD):
-            self._unknown.setdefault((*work_of(call), call.digest), []).append((record, call.address, lost))
+            self._unknown.setdefault(_identity(call), []).append((record, call.address, lost))
             if record.unknown_outcome and record.delivered and call.kind in KEYED:
                 self.unanswered.add((call.name, call.key or record.ref))
         elif promise.branch is not None:
@@ -46,7 +46,7 @@ class Repeats:
             if fork.errors is not None and not scope.last_call:
                 fork.scopes.append(scope)
             scope.last_call = record.ref
-            scope.calls.append(((*work_of(call), call.digest), record, call.address))
+            scope.calls.append((_identity(call), record, call.address))
             if scope.discarded or fork.errors:
                 self.add_branch(scope, discarded=True)
 
@@ -65,7 +65,7 @@ class Repeats:
 
     def unknown_equal(self, call: Call) -> Record | None:
         """Returns an earlier, equal call whose outcome is unknown, unless a key or an item distinguishes the two."""
-        if not self._unknown or call.key or not (earlier := self._unknown.get((*work_of(call), call.digest))):
+        if not self._unknown or call.key or not (earlier := self._unknown.get(_identity(call))):
             return None
         for record, address, lost in reversed(earlier):
             unknown = lost is None or (lost.lost and not lost.supervised and not encloses(lost.address, call.address))
@@ -76,10 +76,19 @@ class Repeats:
         return None
 
 
+def _identity(call: Call) -> tuple[str, int, int]:
+    return (*work_of(call), call.work_digest or call.digest)
+
+
 def ambiguous_repeat(call: Call, earlier: Record, forward_only: bool) -> str:
     """Returns the reason why a strict function stalls."""
     remedy = f"call {call.name}.options(key=...) with the same key to retry it, or with another key for new work"
-    if call.kind in KEYED and forward_only:
+    if call.work_digest:
+        remedy = (
+            "do not run the agent again after a timeout, because Pawl retries each step with its key; "
+            "if the tool is safe to repeat, declare it with @pawl.raises(TimeoutError)"
+        )
+    elif call.kind in KEYED and forward_only:
         remedy += f"; if {call.name} only reads, declare it with read_only=True"
     elif forward_only:
         remedy = f"wait for the earlier child; for separate work, use {call.name}.options(key=...) only in the new call"

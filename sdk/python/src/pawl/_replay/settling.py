@@ -9,7 +9,18 @@ from pawl._errors import Dropped
 from pawl._payload import explain
 from pawl._replay.branches import Branch
 from pawl._replay.failures import terminal_cause
-from pawl._replay.records import CANCELED, CHILD, DETACHED, DROPPED, EFFECTS, OPEN, RULES_0_3, Interrupt, Promise
+from pawl._replay.records import (
+    CANCELED,
+    CHILD,
+    COMPLETED,
+    DETACHED,
+    DROPPED,
+    EFFECTS,
+    OPEN,
+    RULES_0_3,
+    Interrupt,
+    Promise,
+)
 
 if TYPE_CHECKING:
     from pawl._replay.machine import Machine
@@ -52,6 +63,12 @@ def wind_down(branch: Branch) -> bool:
             _interrupt(branch.machine, promise)
     branch.winding_down = True
     return True
+
+
+def discard_result(machine: Machine, promise: Promise) -> None:
+    """Treats an effect's outcome as unknown if it has completed while its branch was winding down."""
+    if promise.call and promise.call.interrupted and promise.record and promise.record.outcome == COMPLETED:
+        machine._repeats.add_unknown(promise)
 
 
 def stop_loser(current: Branch, promise: Promise) -> None:

@@ -11,16 +11,17 @@ The function gets each response and each tool's custom stream updates when that 
 finish reason counts as broken, unless the model has `require_finish_signal=False`.
 
 Call `interrupt` in a middleware or in a tool with `pawl.in_function`, before its first step. An interrupt has the same
-id in every replay, and resuming an unknown id stalls the function. The id of a rejected call's message differs in each
-replay, so do not pass it to a step.
+id in every replay, and so has each message. Resuming an unknown id or an empty thread stalls the function.
 
 A store is used in steps, so function code must call its async methods. Middleware gets the errors of a model as
-`StepFailed`, and only with `model_step={"on_error": "raise"}`.
+`StepFailed`, and only with `model_step={"on_error": "raise"}`. A permanent error, such as `ContextOverflowError`, also
+has its own class. Unless the model is from `langchain-openai`, set its `max_retries` to 0, because Pawl retries it.
 
 The adapter refuses these features:
 
-- Any other LangGraph graph, also as the parent of an agent. Write its control flow as function code.
-- A checkpointer other than `ExecutionSaver`, and a cache.
+- Any other LangGraph graph, also as the parent of an agent. Use `pawl.langgraph`.
+- A checkpointer other than `ExecutionSaver`, a cache, and `ShellToolMiddleware`.
+- In an ordinary step, two different calls of one tool that use the step's idempotency key unchanged.
 - A model that is not a `BaseChatModel`, and `ModelFallbackMiddleware` without `on_error`.
 - `publish="checked"` with a `response_format`, because middleware that redacts a message leaves the parsed copy.
 """

@@ -7,25 +7,26 @@ from collections.abc import AsyncGenerator, Iterator, Sequence
 from typing import Any
 
 from langchain.agents import create_agent as create_plain_agent
-from langchain.agents.middleware import AgentMiddleware, ModelFallbackMiddleware
+from langchain.agents.middleware import AgentMiddleware, ModelFallbackMiddleware, ShellToolMiddleware
 from langchain.chat_models import init_chat_model
 from langchain_core.runnables import RunnableConfig, ensure_config
 from langchain_core.runnables.config import merge_configs
 from langgraph.errors import GraphInterrupt
 from langgraph.graph.state import CompiledStateGraph
+from langgraph.types import Command
 from langsmith import tracing_context
 
 from pawl._agents import steps as shared
 from pawl._agents.publication import Mode, check_mode, refuse_undeclared_stream
 from pawl._agents.single_run import checkpointed_depth, enclosing_runs
 from pawl._agents.steps import AgentSteps, StepOptions, Unsupported, in_function_code
-from pawl._calls import replaying
+from pawl._calls import invocation_of, replaying, uuid
 from pawl._inline import InlineStep
 from pawl._replay.langgraph import avoid_eager_tasks, inside_agent
 from pawl.langchain._interrupts import accept_stable_ids
-from pawl.langchain._memory import ExecutionSaver, check_memory, recorded_store
+from pawl.langchain._memory import ExecutionSaver, check_memory, check_resume, recorded_store
 from pawl.langchain._model import ModelSteps, record_models
-from pawl.langchain._run import Run, Settings
+from pawl.langchain._run import Run, Settings, name_new_messages
 from pawl.langchain._tools import ToolSteps, as_tool, is_function_code
 
 avoid_eager_tasks()
@@ -72,7 +73,8 @@ def create_agent(
         raise Unsupported("a fallback for a model call that waits", 'set model_step={"on_error": "raise"}')
     if name is None and next(_unnamed):
         raise Unsupported("a second agent without a name", "set name, so that the agents have different steps")
-    settings = Settings(AgentSteps(name or "agent", model_step, tool_step), check_mode(publish), record_prompts)
+    shell = any(isinstance(item, ShellToolMiddleware) for item in middleware)
+    settings = Settings(AgentSteps(name or "agent", model_step, tool_step), check_mode(publish), record_prompts, shell)
     tools = [as_tool(tool) for tool in tools or ()]
     model = init_chat_model(model) if isinstance(model, str) else model
     for item in middleware:
@@ -85,6 +87,7 @@ def create_agent(
     own = [ModelSteps(), *([ToolSteps()] if has_tools else [])]
     options["store"] = recorded_store(settings.steps, options.get("store"))
     graph = create_plain_agent(model, tools, name=name, middleware=[*middleware, *own], **options)
+    name_new_messages(graph)
     graph.__class__ = type(_DurableGraph.__name__, (_DurableGraph,), {"settings": settings})  # Copies keep the class.
     return graph
 
@@ -119,14 +122,27 @@ class _DurableGraph(CompiledStateGraph[Any, Any, Any, Any]):
         shared.refuse_inside_tool_step(self.get_name())
         return super().astream(input, config, **options)
 
+    async def abulk_update_state(self, *args: Any, **options: Any) -> Any:
+        if in_function_code() and Run not in (adapters := invocation_of("an agent")[1].adapters):
+            adapters[Run] = uuid()
+        token = inside_agent.set(True)
+        try:
+            return await super().abulk_update_state(*args, **options)
+        finally:
+            inside_agent.reset(token)
+
     async def _run(self, input: Any, config: RunnableConfig | None, options: dict[str, Any]) -> AsyncGenerator[Any]:
         shared.require_async_function()
         if not shared.is_forward_only():
             raise Unsupported("LangChain in a classic function", "declare the function with @pawl.durable")
+        if self.settings.has_shell:
+            raise Unsupported("ShellToolMiddleware", "each replay would start its shell, so run commands in a tool")
         run = Run(self.settings, options.get("context"), streams="messages" in (options.get("stream_mode") or ()))
         if run.streams and run.mode is None:
             refuse_undeclared_stream(self.get_name(), "create_agent")
         config = merge_configs(ensure_config(config), {"callbacks": [run.observer]})
+        if has_decision := isinstance(input, Command) and input.resume is not None:
+            check_resume(self.checkpointer, merge_configs(self.config, config))
         # A sub-agent that shares its parent's checkpointer resumes after an interrupt, and does not repeat its calls.
         savers = (isinstance(value, ExecutionSaver) for value in config.get("configurable", {}).values())
         resumes = self.checkpointer in (None, True) and any(savers)
@@ -148,6 +164,8 @@ class _DurableGraph(CompiledStateGraph[Any, Any, Any, Any]):
             with _inside(run, resumes):
                 await source.aclose()
             raise
+        if has_decision and len(run.observer.tasks) == 1:
+            shared.warn_once(f"the agent {self.get_name()} has ignored Command(resume=...), because it has finished")
         await run.conclude()
 
 

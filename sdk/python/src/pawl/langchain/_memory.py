@@ -9,15 +9,18 @@ from langgraph.store.memory import InMemoryStore
 
 from pawl._agents.steps import AgentSteps, Record, Unsupported, call_step, in_function_code, warn_once
 from pawl._calls import invocation_of
+from pawl._replay.future import enter
 
 _TABLES = {name for name, value in vars(InMemorySaver()).items() if isinstance(value, dict)}
+_ADVICE = "use pawl.langgraph if a thread spans several executions, and pawl.langchain.ExecutionSaver() otherwise"
 
 
 class ExecutionSaver(InMemorySaver):
     """A checkpointer whose threads belong to one execution, for interrupts and for conversations with several turns.
 
     It needs no storage, because a replay rebuilds its checkpoints. Another execution or round starts with empty
-    threads, even with the same `thread_id`, so pass it the messages. Outside a function, it is an `InMemorySaver`.
+    threads, even with the same `thread_id`, and resuming an interrupt there stalls the function. Use `pawl.langgraph`
+    for threads that span executions. Outside a function, it is an `InMemorySaver`.
     """
 
     def __getattribute__(self, name: str) -> Any:
@@ -30,12 +33,20 @@ class ExecutionSaver(InMemorySaver):
 
 def check_memory(options: Record) -> None:
     if not isinstance(saver := options.get("checkpointer"), ExecutionSaver | bool | None):
-        advice = "each replay would append to its threads again, so use pawl.langchain.ExecutionSaver()"
+        advice = f"each replay would append to its threads again; {_ADVICE}"
         raise Unsupported(f"the checkpointer {type(saver).__name__}", advice)
     if options.get("cache") is not None:
         raise Unsupported("a cache", "a replay would take another path, so cache inside a tool")
     if isinstance(options.get("store"), InMemoryStore):
         warn_once("a durable agent uses an InMemoryStore, which a restart empties; use a store with a database")
+
+
+def check_resume(saver: Any, config: Any) -> None:
+    """Stalls before the resumption of an empty thread. The framework would finish without the approved work."""
+    thread: Any = {"configurable": {"thread_id": str(config.get("configurable", {}).get("thread_id"))}}
+    if isinstance(saver, ExecutionSaver) and next(saver.list(thread, limit=1), None) is None:
+        branch, problem = enter("an agent"), "Command(resume=...) finds no interrupt in this execution's thread"
+        branch.machine.abort(branch, f"{problem}; {_ADVICE}")
 
 
 def recorded_store(steps: AgentSteps, store: BaseStore | None) -> BaseStore | None:

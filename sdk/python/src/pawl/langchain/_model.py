@@ -21,7 +21,6 @@ from langchain_core.messages import (
 from langchain_core.outputs import ChatGeneration, ChatGenerationChunk, ChatResult
 
 from pawl._agents import records
-from pawl._agents.isolation import isolate
 from pawl._agents.provider_errors import raise_http_failures
 from pawl._agents.runs import call_model
 from pawl._agents.steps import Record, Unsupported, emit_delta, stop_if_cancel_requested, usage_record
@@ -31,7 +30,7 @@ from pawl._calls import invocation_of
 from pawl._in_function import raise_if_canceled, terminal_errors
 from pawl._payload import MASKED_KEY, to_json
 from pawl.langchain._run import Run, active_run
-from pawl.langchain._tools import PACKAGES, tool_input, validated_arguments
+from pawl.langchain._tools import run_isolated, tool_input, validated_arguments
 
 terminal_errors(ModelRefusalError)
 
@@ -110,12 +109,13 @@ async def _call_step(run: Run, model: Any, messages: list[BaseMessage], options:
     skipped = tool_calls().skipped(call["id"] or "" for call in answered)
 
     async def send() -> Record:
+        sender = _without_retries(model) if run.steps.model_is_unlimited else model
         try:
             with raise_http_failures():
                 if request and run.streams:
-                    message = await _stream(model, messages, options, live=run.mode == "live")
+                    message = await _stream(sender, messages, options, live=run.mode == "live")
                 else:
-                    message = await model.ainvoke(messages, **options)
+                    message = await sender.ainvoke(messages, **options)
         except ModelRefusalError as error:
             return {**error_record(error), "usage": {}}
         response = json.loads(to_json({name: value for name, value in message if value or name == "content"}))
@@ -125,7 +125,7 @@ async def _call_step(run: Run, model: Any, messages: list[BaseMessage], options:
         return {"response": response, "usage": usage_record(usage["input_tokens"], usage["output_tokens"]), **skipped}
 
     instructions = "\n".join(message.text for message in messages if message.type == "system")
-    record = await call_model(run.steps, isolate(send, PACKAGES), input, instructions)
+    record = await call_model(run.steps, lambda: run_isolated(send), input, instructions)
     raise_if_canceled()
     if "error" in record:
         raise restore_error(record, run.steps.model.name)
@@ -139,6 +139,15 @@ async def _call_step(run: Run, model: Any, messages: list[BaseMessage], options:
         for pending in run.pending.values():
             tool_calls().hold_arguments(*pending)
     return message
+
+
+def _without_retries(model: Any) -> Any:
+    """Disables the default retries of OpenAI's client, which would multiply the billed attempts of the step."""
+    root = getattr(model, "root_async_client", None)
+    if root is None or model.max_retries is not None or model.async_client is not root.chat.completions:
+        return model
+    root = root.with_options(max_retries=0)
+    return model.model_copy(update={"root_async_client": root, "async_client": root.chat.completions})
 
 
 async def _stream(model: Any, messages: list[BaseMessage], options: Record, live: bool) -> Any:

@@ -1,20 +1,23 @@
 """The state of one run of an agent in a function."""
 
+import functools
+from collections import Counter
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Any, NamedTuple
 
 from langchain_core.messages import convert_to_messages
 from langchain_core.runnables import ensure_config
 from langgraph.callbacks import GraphCallbackHandler
 from langgraph.errors import GraphInterrupt
-from langgraph.types import Interrupt
+from langgraph.types import Command, Interrupt, Overwrite
 
 from pawl._agents.approved_arguments import Validate
 from pawl._agents.publication import Mode, publish
 from pawl._agents.runs import AgentRun, current_run, has_effect
-from pawl._agents.steps import AgentSteps, Record
+from pawl._agents.steps import AgentSteps, Record, in_function_code
 from pawl._agents.tool_calls import tool_calls
-from pawl._calls import uuid
+from pawl._calls import invocation_of, uuid
 from pawl._in_function import raise_if_canceled
 from pawl._replay.future import enter
 from pawl._replay.records import Call, Promise
@@ -25,12 +28,14 @@ class Settings(NamedTuple):
     steps: AgentSteps
     publish: Mode | None
     record_prompts: bool
+    has_shell: bool
 
 
 class Run(AgentRun):
     def __init__(self, settings: Settings, context: Any, streams: bool) -> None:
         super().__init__(settings.steps, context)
         self.settings, self.observer, self.id = settings, _Observer(), uuid()
+        invocation_of("an agent")[1].adapters[Run] = self.id  # the prefix of message ids between runs
         self.mode = settings.publish if self.parent is None else "off"
         self.streams = streams or self.mode == "live"  # The model's requests are streamed.
         self.pending: dict[str, tuple[Record, Validate]] = {}  # the last response's tool calls that have not finished
@@ -44,11 +49,15 @@ class Run(AgentRun):
 
     def with_message_ids(self, input: Any) -> Any:
         """Gives the input's messages ids that are the same in every replay. The framework would draw random ones."""
+        if isinstance(input, Command):
+            return replace(input, update=self.with_message_ids(input.update))
         if not isinstance(input, dict) or not input.get("messages"):
             return input
         given = input["messages"]
         messages = convert_to_messages(given if isinstance(given, list) else [given])
-        named = [m if m.id else m.model_copy(update={"id": f"{self.id}-{i}"}) for i, m in enumerate(messages)]
+        named = [m if m.id else m.model_copy() for m in messages]  # The thread must recognize a resent message.
+        for index, message in enumerate(named):
+            message.id = message.id if _has_own_id(message) else f"{self.id}-{index}"
         return input | {"messages": named}
 
     def wait_for_decisions(self) -> None:
@@ -80,6 +89,35 @@ def active_run() -> Run | None:
     return run if isinstance(run := current_run(), Run) else None
 
 
+def name_new_messages(graph: Any) -> None:
+    """Gives the messages that nodes and update_state write ids that are the same in every replay."""
+
+    def updates(node: str, convert: Any, result: Any) -> Any:
+        return [(key, _with_ids(node, value) if key == "messages" else value) for key, value in convert(result) or ()]
+
+    for name, node in graph.nodes.items():
+        first, *others = (writer := node.writers[0]).writes
+        writer.writes = (first._replace(mapper=functools.partial(updates, name, first.mapper)), *others)
+
+
+def _with_ids(node: str, value: Any) -> Any:
+    if not (value and in_function_code()) or (isinstance(value, dict) and "content" not in value):
+        return value
+    if isinstance(value, Overwrite):
+        return Overwrite(_with_ids(node, value.value))
+    adapters = invocation_of("an agent")[1].adapters
+    prefix, counts = run.id if (run := active_run()) else adapters.get(Run), adapters.setdefault(_with_ids, Counter())
+    messages = convert_to_messages(value if isinstance(value, list) else [value])
+    for message in (message for message in messages if prefix and not _has_own_id(message)):
+        counts[source := f"{prefix}-{node}"] += 1
+        message.id = f"{source}-{counts[source]}"
+    return messages if isinstance(value, list) else messages[0]
+
+
+def _has_own_id(message: Any) -> bool:
+    return bool(message.id) and "id" in message.model_fields_set  # The constructor's default is random.
+
+
 def task_of(metadata: Any) -> str:
     """Identifies the run of a node. The framework repeats that run from its start after an interrupt."""
     return str((metadata or {}).get("langgraph_checkpoint_ns"))
@@ -94,18 +132,18 @@ class _Observer(GraphCallbackHandler):
         self.state: Any = None
         self.interrupts: Sequence[Interrupt] | None = None
         self.effects: dict[str, str] = {}  # the first call of each task
-        self._tasks: dict[Any, Record] = {}  # the metadata by run id; the first one is the root
+        self.tasks: dict[Any, Record] = {}  # the metadata by run id; the first one is the root
 
     def on_chain_start(self, *_: Any, run_id: Any, metadata: Any = None, **__: Any) -> None:
-        self._tasks[run_id] = metadata or {}
+        self.tasks[run_id] = metadata or {}
 
     def on_chain_end(self, outputs: Any, *, run_id: Any, **_: Any) -> None:
-        self.state = outputs if run_id == next(iter(self._tasks)) else self.state
+        self.state = outputs if run_id == next(iter(self.tasks)) else self.state
 
     def on_chain_error(self, error: BaseException, *, run_id: Any, **_: Any) -> None:
         if not isinstance(error, GraphInterrupt):
             return
-        task = self._tasks.get(run_id, {})
+        task = self.tasks.get(run_id, {})
         if run := active_run():
             assign_stable_ids(error.args[0], run.id, task.get("langgraph_path"))
         if ref := self.effects.get(task_of(task)):
@@ -113,5 +151,5 @@ class _Observer(GraphCallbackHandler):
             enter("an agent").machine.stall(f"LangGraph would repeat the call {ref} after an interrupt; {advice}")
 
     def on_interrupt(self, event: Any) -> None:
-        if event.run_id == next(iter(self._tasks)):
+        if event.run_id == next(iter(self.tasks)):
             self.interrupts = event.interrupts

@@ -6,7 +6,6 @@ import functools
 import json
 import typing
 from collections import Counter
-from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
@@ -40,7 +39,7 @@ from pawl._agents.steps import (
 )
 from pawl._agents.tool_calls import tool_calls
 from pawl._agents.tool_errors import declared_errors, error_record, reaches_framework, restore_error
-from pawl._agents.tool_step import call_tool_step
+from pawl._agents.tool_step import as_coroutine_function, call_tool_step
 from pawl._errors import PayloadError
 from pawl._in_function import declared_errors_of
 from pawl._payload import MASKED_KEY, MASKED_VALUE, Decoder, decoder_of, to_json
@@ -84,7 +83,7 @@ def needs_step(tool: Any) -> bool:
 def durable_tool(steps: AgentSteps, tool: Any) -> Any:
     """Returns the tool that replaces the application's tool in a function."""
     if isinstance(tool, Target):
-        return _DurableTool(steps, agents.function_tool(_as_coroutine_function(tool)), in_function=True).outer
+        return _DurableTool(steps, agents.function_tool(as_coroutine_function(tool)), in_function=True).outer
     return _DurableTool(steps, tool, not needs_step(tool)).outer if isinstance(tool, FunctionTool) else tool
 
 
@@ -189,7 +188,7 @@ class _DurableTool:
             return {"output": output}
         with contextlib.suppress(Exception):  # A serializer, a validator or a comparison may raise anything.
             if (plain := json.loads(text := to_json(output))) == output:
-                return text_record(plain)
+                return text_record(plain, arrays=declared_errors.get() is not None)  # in a forward-only function
             if self._result_decoder().exact(text) == output and not isinstance(output, set | frozenset):
                 return {"output": plain, "typed": True}
             if isinstance(plain, dict | list) and type(output).__str__ in _DEFAULT_STR:
@@ -259,11 +258,3 @@ def _nested_config(config: RunConfig) -> RunConfig:
 
     settings = config.model_settings and replace(config.model_settings, retry=None)  # Pawl cannot retry its calls.
     return replace(config, call_model_input_filter=before_model_call, model_settings=settings)
-
-
-def _as_coroutine_function(body: Any) -> Callable[..., Any]:
-    @functools.wraps(body, updated=())
-    async def call(*args: Any, **kwargs: Any) -> Any:
-        return await resolve(body(*args, **kwargs))
-
-    return call
