@@ -319,6 +319,7 @@ export function invoke<Out>(target: Spec, kind: CallKind, input: unknown, closur
     convert: result,
     closure,
     refTag,
+    workDigest: target.workDigest,
     was,
     strict,
     compensationWas: compensation?.was,

@@ -58,6 +58,7 @@ export interface Spec {
   domain?: string | undefined
   raiseErrors?: boolean | undefined
   refTag?: string | undefined
+  workDigest?: bigint | undefined
   /** The file and line of a declaration with a body. */
   location?: string
   input: Format

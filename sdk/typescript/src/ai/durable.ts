@@ -48,13 +48,14 @@ export interface DurableOptions<Tools extends ai.ToolSet = ai.ToolSet> {
    * Sets the call option `onError` for the agent's model calls, tool steps and downloads. Without it, a forward-only
    * function waits after any error of the provider, including a status such as 400 or 401. With it, a 4xx status other
    * than 408, 409 and 429 throws `StepFailed` at once. A tool's `StepFailed` ends the run, and never reaches the model.
+   * A permanent error, such as an overlong prompt, otherwise parks the call. `APICallError.isInstance` accepts it.
    */
   onError?: 'raise'
   /** Also stores the instructions and the user's new messages, for the console. The default is false. */
   recordPrompts?: boolean
   /**
    * Selects the chunks that a streaming run emits to the execution's stream. A forward-only function needs one of the
-   * first three values. A run inside a tool or the `prepareStep` of another run emits nothing, and needs no value.
+   * first three values. A run inside a tool or a hook of another run emits nothing, and needs no value.
    *
    * - `'off'` emits nothing. `'none'` is an alias.
    * - `'checked'` emits only the final answer, after its transforms, when the run has succeeded. Structured output is

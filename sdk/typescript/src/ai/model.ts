@@ -1,12 +1,12 @@
 // Runs the model calls and the downloads of an agent as inline steps.
 import * as ai from 'ai'
 import { attempt } from '../attempt.js'
-import { Failure, findCause, messageOf, RetryAfter, Terminal } from '../errors.js'
+import { Failure, findCause, messageOf, RetryAfter, StepFailed, Terminal } from '../errors.js'
 import { digest } from '../payload.js'
 import { Call } from '../replay/branch.js'
 import type { CallRecord } from '../replay/journal.js'
 import { agentEndPrefix } from '../replay/records.js'
-import { checkNestedCall } from '../step-scope.js'
+import { checkNestedCall, requireStep } from '../step-scope.js'
 import { spec } from '../spec.js'
 import { classicTerminal } from '../terminal-errors.js'
 import { type AgentRun, type AgentSteps, currentRun, type DownloadedFile } from './agent.js'
@@ -49,6 +49,13 @@ interface ModelRecord {
 /** The delay for a 429 response without a valid Retry-After header, and the limit for any delay. */
 const defaultRetryMillis = 1000
 const maxRetryMillis = 86_400_000
+
+/** A provider always refuses the same request again after these errors. docs/internals/agents.md has their sources. */
+const permanentCodes = [
+  ...['context_length_exceeded', 'exceed_context_size_error', 'request_too_large', 'content_filter', 'invalid_prompt'],
+  ...['invalid_image', 'invalid_image_format', 'invalid_base64_image', 'image_parse_error', 'image_too_large'],
+  'image_content_policy_violation',
+]
 
 const lostSwitch =
   'a recorded model call had switched to other instructions or tools, but this replay has not. A replay skips tool ' +
@@ -126,7 +133,15 @@ async function callModel(
   run.unchargedUsage.delete(agent)
   const slot = agent.model(async () => ({ ...(await request(run, agent, params, send, delegated)), ...details }), input)
   if (slot instanceof Call) call?.end?.beforeTurn(slot.record)
-  const stored = unmarshal<ModelRecord>(await slot)
+  let stored: ModelRecord
+  try {
+    stored = unmarshal(await slot)
+  } catch (error) {
+    // These markers make the isInstance method of a permanent error's original class accept the failure.
+    const { errorClass, statusCode } = Object(error instanceof StepFailed && error.data)
+    const markers = { [Symbol.for('vercel.ai.error')]: true, [Symbol.for(`vercel.ai.error.${errorClass}`)]: true }
+    throw String(errorClass).startsWith('AI_') ? Object.assign(error as StepFailed, markers, { statusCode }) : error
+  }
   const { response } = stored
   cancellation.throwIfRequested()
   if (!Array.isArray(response?.content) || !response.usage || !response.finishReason) {
@@ -289,10 +304,23 @@ async function callProvider<T>(
   try {
     return await send(AbortSignal.any([signal, cancelSignal]))
   } catch (error) {
-    throw findCause(error, Failure)
-      ? error
-      : classify(error, run.activation.forwardOnly && Boolean(agent.model[spec].raiseErrors))
+    if (findCause(error, Failure)) throw error
+    const raises = run.activation.forwardOnly && Boolean(agent.model[spec].raiseErrors)
+    throw (run.activation.forwardOnly && permanentFailure(error, raises)) || classify(error, raises)
   }
+}
+
+/** Returns the failure for a permanent error, or undefined. Without raises, it also parks the running step's call. */
+function permanentFailure(error: unknown, raises: boolean): Failure | undefined {
+  const { name = 'ProviderError', statusCode, data, message } = Object(error)
+  const details = Object(data?.error ?? Object(error).error ?? data ?? error)
+  const listed = permanentCodes.includes(details.code) || permanentCodes.includes(details.type)
+  // Anthropic has no code for an overlong prompt, and an error inside a stream has no status.
+  if (!listed && !String(details.message).startsWith('prompt is too long')) return undefined
+  if (![undefined, 400, 413, 422].includes(statusCode)) return undefined
+  requireStep('a model call').parks = !raises
+  const text = `${statusCode ? `HTTP ${statusCode}: ` : ''}${messageOf(message ?? details.message)}`
+  return new (raises ? Terminal : Failure)(text, { type: name, data: { statusCode, errorClass: name } })
 }
 
 function classify(error: unknown, raises: boolean): unknown {

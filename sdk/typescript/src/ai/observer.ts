@@ -13,10 +13,17 @@ import { countSubAgentUsage } from './usage.js'
 const requesting = new AsyncLocalStorage<{ call: AgentCall | undefined }>()
 /** Holds the run whose loop and hooks are running. An unrelated branch can inherit it, so the scope must match too. */
 const enclosing = new AsyncLocalStorage<{ callId: string; scope: object | undefined }>()
+/**
+ * streamText calls the user's onStepEnd outside that context, and before the observer. It reads the model's id in the
+ * same microtask, so that read provides an empty holder, which the observer then fills.
+ */
+const endingStep = new AsyncLocalStorage<object>()
 /** The microtask in which the id of a durable model was read last. */
 let modelReadIn: number | undefined
 
 const callOf = (event: unknown) => existingRun()?.calls.get(Object(event).callId)
+
+const isRunning = (outer: object | undefined) => Boolean(callOf(outer)) && Object(outer).scope === scope.getStore()
 
 const observer: ai.Telemetry = {
   onStart(event) {
@@ -27,8 +34,7 @@ const observer: ai.Telemetry = {
     call.output = Object(event).output as OutputSpec | undefined
     call.streams = event.operationId === 'ai.streamText'
     call.hidesOutput = event.recordInputs === false || event.recordOutputs === false
-    const outer = enclosing.getStore()
-    call.nested = outer !== undefined && outer.scope === scope.getStore() && run.calls.has(outer.callId)
+    call.nested = isRunning(enclosing.getStore()) || isRunning(endingStep.getStore())
     // The framework calls this hook after its first await, so the run's caller does not inherit the value.
     enclosing.enterWith({ callId: event.callId, scope: scope.getStore() })
   },
@@ -45,7 +51,11 @@ const observer: ai.Telemetry = {
   onLanguageModelCallEnd: ({ usage }) => countSubAgentUsage(usage),
   onObjectStepEnd: ({ usage }) => countSubAgentUsage(usage),
   onToolExecutionStart: (event) => callOf(event)?.end?.beforeTool(),
-  onStepEnd: async (step) => void (await callOf(step)?.publisher?.onStepEnd(step)),
+  async onStepEnd(step) {
+    const holder = modelReadIn === executionAsyncId() && endingStep.getStore()
+    if (holder && !isRunning(holder)) Object.assign(holder, { callId: step.callId, scope: scope.getStore() })
+    await callOf(step)?.publisher?.onStepEnd(step)
+  },
   // If a transform stops the stream in the first turn, this is the only report of the run's end.
   onStepError(event) {
     const run = existingRun()
@@ -105,6 +115,8 @@ export function observeModel<Model extends { modelId: string }>(model: Model): M
   return {
     ...model,
     get modelId() {
+      const isFirstRead = modelReadIn !== executionAsyncId() && existingRun()?.activation.forwardOnly
+      if (isFirstRead && !isRunning(endingStep.getStore())) endingStep.enterWith({})
       modelReadIn = executionAsyncId()
       return model.modelId
     },

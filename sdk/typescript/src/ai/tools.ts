@@ -247,7 +247,9 @@ function callStep(step: Spec, call: ToolCall): Promise<ToolRecord> {
     run.activation.cancellation.throwIfRequested()
     const [path] = snapshot.unsupportedPaths
     if (path) return run.refuse(unrecordable(step.name, path))
-    const slot = invoke(step, CallKind.STEP, stepInput(call), () =>
+    // A model gives a repeated call a new id.
+    const workDigest = forwardOnly ? digest(encode({ ...stepInput(call), id: undefined })) : undefined
+    const slot = invoke({ ...step, workDigest }, CallKind.STEP, stepInput(call), () =>
       forwardOnly
         ? meterToolAttempt(!agent.ownLimits.has(step.name), (usage) => runTool(call, snapshot, usage))
         : runTool(call, snapshot, () => delegatedUsageOf(requireStep('a tool'))),

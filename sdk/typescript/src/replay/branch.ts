@@ -65,6 +65,8 @@ export interface CallOptions {
   closure?: Closure | undefined
   /** Ends the reference name of a new call. Matching ignores it. */
   refTag?: string | undefined
+  /** Replaces the digest in the search for a repeat of an unknown outcome. */
+  workDigest?: bigint | undefined
   /** Converts the record to the result. It may throw, or return a promise. */
   convert?: (record: CallRecord) => unknown
   /** Called each time that the code obtains the payload of a wait. */

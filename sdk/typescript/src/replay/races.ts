@@ -82,6 +82,7 @@ function observe(machine: Machine, contenders: unknown[], result: Promise<unknow
   if (promises.length > 0) for (const slot of machine.created.splice(0)) slot.races = [...slot.races, race]
   const settled = () => {
     race.settled = true
+    if (pending.size > 0) machine.repeatedCalls.abandonOpenTools()
     machine.arrivals.compareRace(race, contenders)
     for (const promise of pending) machine.lostSignals.noteLoss(promise)
     machine.path.races = machine.path.races.filter((other) => !leaves.has(other))

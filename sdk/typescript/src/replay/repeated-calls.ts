@@ -26,6 +26,8 @@ export class RepeatedCalls {
   private readonly unanswered = new LazyMap<string, string>()
   /** Until this is set, no outcome can be unknown, and a new call needs no search. */
   private mayBeUnknown = false
+  /** The calls of agents' tool steps since the last native race that had a loser. */
+  private readonly tools: Call[] = []
 
   constructor(private readonly machine: Machine) {}
 
@@ -45,7 +47,7 @@ export class RepeatedCalls {
     }
     if (this.mayBeUnknown && isStepOrTask(call.kind) && !call.key) this.newest.set(signature(call), slot.serial)
     if (!this.machine.config.strict || !call.strict || (call.readOnly && this.machine.forwardOnly)) return undefined
-    const equal = this.unresolved.get(signature(call)) ?? new Set<Call>()
+    const equal = this.unresolved.get(workOf(slot)) ?? new Set<Call>()
     const needsKey = this.mayBeUnknown && !call.key && !call.interrupted && isNew
     for (const earlier of needsKey ? equal : []) {
       if (!this.isUnknown(earlier) || inDifferentItems(earlier.call.branch, call.branch)) continue
@@ -54,17 +56,26 @@ export class RepeatedCalls {
         : 'remove the repeat, let the function fail, and run `pawl execution retry`'
       const read = this.machine.forwardOnly ? `; if ${call.name} only reads, declare it with { readOnly: true }` : ''
       // A recorded child cannot get a key afterwards.
+      const keys = slot.options.workDigest
+        ? 'do not run the agent again after a timeout, because Pawl retries each step with its key'
+        : `use ${call.name}.options({ key }), with the same key for a retry, or with different keys for separate work`
       const remedy = isStepOrTask(call.kind)
-        ? `use ${call.name}.options({ key }), with the same key for a retry, or with different keys for separate work${read}`
+        ? `${keys}${read}`
         : `to retry the child, ${retry}; for separate work, use ${call.name}.options({ key }) only in the new call`
       return `the strict function calls ${call.name} again with equal arguments, but the outcome of ${earlier.record.ref} is unknown; ${remedy}`
     }
-    this.unresolved.set(signature(call), equal.add(slot))
+    if (slot.options.workDigest) this.tools.push(slot)
+    this.unresolved.set(workOf(slot), equal.add(slot))
     return undefined
   }
 
   noteRace(): void {
     this.mayBeUnknown = true
+  }
+
+  /** An agent makes its calls too late for a race to claim them, so any open tool call may belong to a loser. */
+  abandonOpenTools(): void {
+    for (const slot of this.tools.splice(0)) if (!slot.ended) this.abandoned.add(slot)
   }
 
   noteDrop(record: CallRecord): void {
@@ -82,11 +93,11 @@ export class RepeatedCalls {
   delivered(slot: Call): void {
     if (slot.record.unknownOutcome || this.unanswered.size > 0) this.noteAnswer(slot)
     if (this.mayBeUnknown && isStepOrTask(slot.call.kind) && mayHaveLost(slot)) this.lateLosers.push(slot)
-    const equal = this.unresolved.size > 0 && this.unresolved.get(signature(slot.call))
+    const equal = this.unresolved.size > 0 && this.unresolved.get(workOf(slot))
     if (!equal) return
     if (!hasLost(slot) && mayHaveLost(slot)) this.abandoned.add(slot)
-    if (slot.record.unknownOutcome || mayHaveLost(slot)) this.mayBeUnknown = true
-    else if (equal.delete(slot) && equal.size === 0) this.unresolved.delete(signature(slot.call))
+    if (slot.record.unknownOutcome || mayHaveLost(slot) || this.abandoned.has(slot)) this.mayBeUnknown = true
+    else if (equal.delete(slot) && equal.size === 0) this.unresolved.delete(workOf(slot))
   }
 
   /** Before a return, drops each completed loser that the code has repeated, so that the server lists it as uncertain. */
@@ -115,6 +126,10 @@ export class RepeatedCalls {
     const { dropped, unknownOutcome } = slot.record
     return Boolean(dropped || (slot.ended > 0 && unknownOutcome)) || this.abandoned.has(slot) || mayHaveLost(slot)
   }
+}
+
+function workOf({ call, options }: Call): string {
+  return signature(options.workDigest ? { ...call, digest: options.workDigest } : call)
 }
 
 function signature({ kind, name, digest }: Pick<NewCall, 'kind' | 'name' | 'digest'>): string {

@@ -32,6 +32,15 @@ test("onError delivers the provider's error to the function", async (t) => {
   assert.deepEqual(await serve(t, body, undefined, pawl.durableFn).run(), { statusCode: 400 })
 })
 
+test('a permanent error inside a stream parks the call', async (t) => {
+  const { model, requests } = await scriptedModel(t, [{ fault: 'error', error: { code: 'context_length_exceeded' } }])
+  const settings = durable('overlong', { model }, { publish: 'off' })
+  const run = await serveForwardOnly(t, () => ai.streamText({ ...settings, prompt }).text).start()
+  await kit.waitForStall(run)
+  assert.equal(requests.length, 1)
+  await run.terminate()
+})
+
 test('an output that does not fit its schema stalls the function', async (t) => {
   const { model } = await scriptedModel(t, [{ text: '{}' }])
   const settings = { ...durable('typed', { model }), prompt, output: ai.Output.object({ schema: inputSchema }) }

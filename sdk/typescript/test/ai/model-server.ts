@@ -9,10 +9,12 @@ export interface Reply {
   text?: string
   reasoning?: string
   /** The arguments of tool calls, by tool name. A string is sent unchanged. */
-  calls?: Record<string, object | string>
+  calls?: Record<string, object | string> | [string, object][]
   /** Replaces the generated id of a tool call. */
   callId?: string
   status?: number
+  /** Further members of the error, for a status or the fault 'error'. */
+  error?: object
   headers?: Record<string, string>
   /** Replaces the end of the response: the server cuts the connection, closes the body, sends an error, or hangs. */
   fault?: 'cut' | 'close' | 'error' | 'hang'
@@ -50,7 +52,7 @@ export async function scriptedModel(t: TestContext, replies: Reply[]) {
 
 function respond(response: ServerResponse, reply: Reply, number: number, stream = false): void {
   const { text = '', reasoning: reasoning_content, calls = {}, status = 200, headers, fault } = reply
-  const tool_calls = Object.entries(calls).map(([name, input], index) => ({
+  const tool_calls = (Array.isArray(calls) ? calls : Object.entries(calls)).map(([name, input], index) => ({
     index,
     id: reply.callId ?? `call_${number}_${index}`,
     type: 'function',
@@ -63,12 +65,13 @@ function respond(response: ServerResponse, reply: Reply, number: number, stream 
     'content-type': stream && status === 200 ? 'text/event-stream' : 'application/json',
     ...headers,
   })
-  if (status !== 200) return void response.end('{"error":{"message":"scripted failure"}}')
+  const error = { message: 'scripted failure', ...reply.error }
+  if (status !== 200) return void response.end(JSON.stringify({ error }))
   if (stream) {
     event(completion({ delta: { role: 'assistant', reasoning_content } }))
     for (const content of text.split(/(?= )/)) event(completion({ delta: { content } }))
     event(completion({ delta: { tool_calls } }))
-    if (fault === 'error') event({ error: { message: 'overloaded' } })
+    if (fault === 'error') event({ error: { message: 'overloaded', ...reply.error } })
     if (!fault) event({ ...completion({ delta: {}, finish_reason }), usage })
   } else {
     const message = { role: 'assistant', content: text, reasoning_content, tool_calls }

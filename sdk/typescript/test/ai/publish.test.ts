@@ -56,6 +56,23 @@ for (const [kind, declare] of Object.entries({ classic: pawl.fn, forward: pawl.d
   })
 }
 
+for (const delayed of [false, true]) {
+  test(`a run in onStepFinish emits nothing (${delayed ? 'after a call' : 'at once'})`, async (t) => {
+    const { model } = await scriptedModel(t, [{ text: 'first ' }, { text: 'internal' }, { text: 'second' }])
+    const settings = durable(`step_end_${delayed}`, { model }, { publish: 'live' })
+    const onStepFinish = async () => {
+      if (delayed) await pawl.sleep('1s')
+      await ai.streamText({ ...settings, prompt: 'Summarize' }).text
+    }
+    const run = await serveForwardOnly(t, async () => {
+      await ai.streamText({ ...settings, prompt, onStepFinish }).text
+      await ai.streamText({ ...settings, prompt }).text
+    }).start()
+    await run.result()
+    assert.equal(await rawText(run), 'first second')
+  })
+}
+
 test('runs that only overlap with another run are published', async (t) => {
   const { model } = await scriptedModel(t, [{ text: 'x', calls: { wait: order } }, ...Array(4).fill({ text: 'x' })])
   const tools: ai.ToolSet = { wait: inFunction(toolOf(() => pawl.sleep('1h'))) }
