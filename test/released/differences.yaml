@@ -457,6 +457,20 @@
     - {programs: [0.6.0 manual/python/test_forward_edges.py], test: "test_a_callback_times_out_while_its_sender_fails", output: the callback still waits}
 
 - kind: accepted
+  guide: Relies on retries after a model's
+  change: An overlong context or refused content parks the model call at once.
+  corrects: The call was retried for a day, although the provider always refuses the same request.
+  failures:
+    - {programs: [0.6.0 manual/agents/test_agent_errors.py], test: test_a_retry_follows_an_overlong_context, output: waits for an operator}
+
+- kind: accepted
+  guide: Runs an agent again after a timeout
+  change: A new run stalls before it repeats a tool call whose outcome the previous run has not received.
+  corrects: The repeat had a new idempotency key, so it paid twice.
+  failures:
+    - {programs: [0.6.0 manual/agents/test_agent_errors.py], test: test_a_new_run_repeats_an_open_tool_call, output: whose outcome is unknown}
+
+- kind: accepted
   guide: Recovers from an outage of 23 to 24 hours
   change: The default retries of a step end 23 hours after its first dispatch.
   corrects: The last retries came after providers had forgotten the idempotency key, so they could pay twice.
