@@ -381,9 +381,22 @@ func writeResult(w *wire.Writer, o fsm.Outcome) {
 	}
 }
 
+// Bits of an advance.
+const (
+	bitReleased = 1 << iota
+	bitWarnings // each receipt has a warning, which exists only once all nodes can read it
+)
+
 func writeAdvance(w *wire.Writer, a *fsm.Advanced, traced bool) {
+	var bits byte
+	if a.Released {
+		bits |= bitReleased
+	}
+	if slices.ContainsFunc(a.Receipts, func(x fsm.CallReceipt) bool { return x.Warning != "" }) {
+		bits |= bitWarnings
+	}
 	w.Uint(uint64(a.Entries))
-	w.Bool(a.Released)
+	w.Byte(bits)
 	w.Uint(uint64(len(a.Receipts)))
 	for _, x := range a.Receipts {
 		w.Uint(uint64(x.ID))
@@ -393,15 +406,22 @@ func writeAdvance(w *wire.Writer, a *fsm.Advanced, traced bool) {
 		if traced {
 			writeSpanContext(w, &x.Context)
 		}
+		if bits&bitWarnings != 0 {
+			w.Text(x.Warning)
+		}
 	}
 }
 
 func readAdvance(r *wire.Reader, traced bool) *fsm.Advanced {
-	a := &fsm.Advanced{Entries: uint32(r.Uint()), Released: r.Byte() != 0}
+	entries, bits := uint32(r.Uint()), r.Byte()
+	a := &fsm.Advanced{Entries: entries, Released: bits&bitReleased != 0}
 	for range r.Count() {
 		x := fsm.CallReceipt{ID: uint32(r.Uint()), Lease: fsm.Lease(r.Uint()), ResponseMillis: fsm.Millis(r.Int()), Key: r.Text()}
 		if traced {
 			x.Context = readSpanContext(r)
+		}
+		if bits&bitWarnings != 0 {
+			x.Warning = r.Text()
 		}
 		a.Receipts = append(a.Receipts, x)
 	}

@@ -191,6 +191,14 @@ type AppendChunks = command.AppendChunks
 // AppendLogs is [command.AppendLogs].
 type AppendLogs = command.AppendLogs
 
+// ApplicationAmong is [command.ApplicationAmong].
+func ApplicationAmong(callers []command.CallerID) command.CallerID {
+	return command.ApplicationAmong(callers)
+}
+
+// ApplicationCaller is [command.ApplicationCaller].
+func ApplicationCaller(name string) command.CallerID { return command.ApplicationCaller(name) }
+
 // AssignTask is [command.AssignTask].
 type AssignTask = command.AssignTask
 
@@ -296,8 +304,16 @@ type CancelExecution = command.CancelExecution
 // Change is [command.Change].
 type Change = command.Change
 
+// ChangeApplication is [command.ChangeApplication].
+type ChangeApplication = command.ChangeApplication
+
 // ChangeMember is [command.ChangeMember].
 type ChangeMember = command.ChangeMember
+
+// CheckApplicationName is [command.CheckApplicationName].
+func CheckApplicationName(field, name string) *command.Rejection {
+	return command.CheckApplicationName(field, name)
+}
 
 // CheckBuildName is [command.CheckBuildName].
 func CheckBuildName(field, name string) *command.Rejection {
@@ -383,6 +399,12 @@ type CutRetention = command.CutRetention
 
 // Decide is [command.Decide].
 type Decide = command.Decide
+
+// DeclareFields is [command.DeclareFields].
+type DeclareFields = command.DeclareFields
+
+// DeclareSteps is [command.DeclareSteps].
+type DeclareSteps = command.DeclareSteps
 
 // Decode is [command.Decode].
 func Decode(b []byte) (*command.Entry, error) { return command.Decode(b) }
@@ -683,6 +705,9 @@ func Invalid(problems []def.Problem) *command.Rejection { return command.Invalid
 // InvalidDefinition is [command.InvalidDefinition].
 const InvalidDefinition = command.InvalidDefinition
 
+// IsApplicationName is [command.IsApplicationName].
+func IsApplicationName(name string) bool { return command.IsApplicationName(name) }
+
 // IsWorkerReport is [command.IsWorkerReport].
 func IsWorkerReport(b command.Body) bool { return command.IsWorkerReport(b) }
 
@@ -794,8 +819,14 @@ const MaxCommandBytes = command.MaxCommandBytes
 // MaxCommands is [command.MaxCommands].
 const MaxCommands = command.MaxCommands
 
+// MaxComparedPrograms is [command.MaxComparedPrograms].
+const MaxComparedPrograms = command.MaxComparedPrograms
+
 // MaxContextEntries is [command.MaxContextEntries].
 const MaxContextEntries = command.MaxContextEntries
+
+// MaxDeclaredFieldBytes is [command.MaxDeclaredFieldBytes].
+const MaxDeclaredFieldBytes = command.MaxDeclaredFieldBytes
 
 // MaxDeclaredRequests is [command.MaxDeclaredRequests].
 const MaxDeclaredRequests = command.MaxDeclaredRequests
@@ -856,6 +887,9 @@ const MaxPatterns = command.MaxPatterns
 
 // MaxPayload is [command.MaxPayload].
 const MaxPayload = command.MaxPayload
+
+// MaxPayloadFields is [command.MaxPayloadFields].
+const MaxPayloadFields = command.MaxPayloadFields
 
 // MaxPlanned is [command.MaxPlanned].
 const MaxPlanned = command.MaxPlanned
@@ -956,17 +990,20 @@ const MismatchRefused = command.MismatchRefused
 // Missed is [command.Missed].
 type Missed = command.Missed
 
+// NamedApplications is [command.NamedApplications].
+const NamedApplications = command.NamedApplications
+
 // Namespaces is [command.Namespaces].
 const Namespaces = command.Namespaces
 
 // NewCommand is [command.NewCommand].
 func NewCommand(n types.Namespace, b command.Body) *command.Command { return command.NewCommand(n, b) }
 
-// Newest is [command.Newest].
-const Newest = command.Newest
-
 // NewInputsAreMarked is [command.NewInputsAreMarked].
 const NewInputsAreMarked = command.NewInputsAreMarked
+
+// Newest is [command.Newest].
+const Newest = command.Newest
 
 // NoBuild is [command.NoBuild].
 const NoBuild = command.NoBuild
@@ -1055,6 +1092,12 @@ type PauseQueue = command.PauseQueue
 // PauseSchedule is [command.PauseSchedule].
 type PauseSchedule = command.PauseSchedule
 
+// PayloadFields is [command.PayloadFields].
+type PayloadFields = command.PayloadFields
+
+// PayloadsAreDeclared is [command.PayloadsAreDeclared].
+const PayloadsAreDeclared = command.PayloadsAreDeclared
+
 // Piece is [command.Piece].
 type Piece = command.Piece
 
@@ -1084,6 +1127,9 @@ const PolicyPut = command.PolicyPut
 
 // Poll is [command.Poll].
 type Poll = command.Poll
+
+// PoolCaller is [command.PoolCaller].
+func PoolCaller(name string) command.CallerID { return command.PoolCaller(name) }
 
 // Problem is [command.Problem].
 type Problem = command.Problem
@@ -1208,14 +1254,14 @@ const ReceiverPut = command.ReceiverPut
 // Reconsider is [command.Reconsider].
 const Reconsider = command.Reconsider
 
+// RecordBlockedWorker is [command.RecordBlockedWorker].
+type RecordBlockedWorker = command.RecordBlockedWorker
+
 // RecordDenials is [command.RecordDenials].
 type RecordDenials = command.RecordDenials
 
 // RecordOperation is [command.RecordOperation].
 type RecordOperation = command.RecordOperation
-
-// RecordBlockedWorker is [command.RecordBlockedWorker].
-type RecordBlockedWorker = command.RecordBlockedWorker
 
 // RecordProgram is [command.RecordProgram].
 type RecordProgram = command.RecordProgram
@@ -1225,6 +1271,9 @@ type ReencryptSecret = command.ReencryptSecret
 
 // ReferenceKey is [command.ReferenceKey].
 type ReferenceKey = command.ReferenceKey
+
+// RegisterApplication is [command.RegisterApplication].
+type RegisterApplication = command.RegisterApplication
 
 // RegisterBuild is [command.RegisterBuild].
 type RegisterBuild = command.RegisterBuild
@@ -1472,6 +1521,9 @@ const StartsWork = command.StartsWork
 // StepDefaults is [command.StepDefaults].
 const StepDefaults = command.StepDefaults
 
+// StepFacts is [command.StepFacts].
+type StepFacts = command.StepFacts
+
 // StepOptions is [command.StepOptions].
 const StepOptions = command.StepOptions
 
@@ -1667,11 +1719,11 @@ const Version18 = command.Version18
 // Version19 is [command.Version19].
 const Version19 = command.Version19
 
-// Version20 is [command.Version20].
-const Version20 = command.Version20
-
 // Version2 is [command.Version2].
 const Version2 = command.Version2
+
+// Version20 is [command.Version20].
+const Version20 = command.Version20
 
 // Version3 is [command.Version3].
 const Version3 = command.Version3
@@ -1702,21 +1754,6 @@ type WorkID = command.WorkID
 
 // ZoneRules is [command.ZoneRules].
 type ZoneRules = command.ZoneRules
-
-// DeclareFields is [command.DeclareFields].
-type DeclareFields = command.DeclareFields
-
-// MaxDeclaredFieldBytes is [command.MaxDeclaredFieldBytes].
-const MaxDeclaredFieldBytes = command.MaxDeclaredFieldBytes
-
-// MaxPayloadFields is [command.MaxPayloadFields].
-const MaxPayloadFields = command.MaxPayloadFields
-
-// PayloadFields is [command.PayloadFields].
-type PayloadFields = command.PayloadFields
-
-// PayloadsAreDeclared is [command.PayloadsAreDeclared].
-const PayloadsAreDeclared = command.PayloadsAreDeclared
 
 // Applied is [state.Applied].
 type Applied = state.Applied
@@ -1756,6 +1793,9 @@ const CallTimedOut = state.CallTimedOut
 
 // CircuitOpen is [state.CircuitOpen].
 const CircuitOpen = state.CircuitOpen
+
+// CodeName is [state.CodeName].
+type CodeName = state.CodeName
 
 // Data is [state.Data].
 type Data = state.Data
@@ -1846,6 +1886,9 @@ const MaxTraceDepth = state.MaxTraceDepth
 
 // MaxTraceStarters is [state.MaxTraceStarters].
 const MaxTraceStarters = state.MaxTraceStarters
+
+// MissingCompensation is [state.MissingCompensation].
+type MissingCompensation = state.MissingCompensation
 
 // OutageReport is [state.OutageReport].
 type OutageReport = state.OutageReport
@@ -2311,6 +2354,11 @@ type NameConflict = deploy.NameConflict
 
 // ProgramStatus is [deploy.ProgramStatus].
 type ProgramStatus = deploy.ProgramStatus
+
+// RegisteredNames is [deploy.RegisteredNames].
+func RegisteredNames(c *command.RegisterApplication) (names []state.CodeName) {
+	return deploy.RegisteredNames(c)
+}
 
 // Expiry is [archive.Expiry].
 type Expiry = archive.Expiry

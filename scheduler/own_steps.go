@@ -7,8 +7,8 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// State leases a function's own step only to a worker of that function, or to a worker without functions. The leader
-// counts these tasks for each caller, so that it offers only slots that can take them. It counts the retries of stalled
+// State leases a function's own step only to a worker of that function, or to a worker without functions. It leases
+// the tasks of a named application only to its workers. The leader counts these tasks for each caller, so that it offers only slots that can take them. It counts the retries of stalled
 // calls in the same way; see stalled_retries.go.
 
 // maxIdleCallers limits the callers that a queue remembers although they have no task. An offer also lists them, so
@@ -34,7 +34,12 @@ func (q *queue) setCallers(ready []fsm.CallerReady) {
 			i, q.callers = len(q.callers), append(q.callers, &caller{})
 		}
 		c := q.callers[i]
-		r.Ready += c.Ready // A queue with several task types can list a caller more than once.
+		if c.Ready > 0 { // Several lanes of a queue can have the same caller.
+			if r.Ready == 0 || c.First < r.First {
+				r.First = c.First
+			}
+			r.Ready, r.Begun = r.Ready+c.Ready, r.Begun+c.Begun
+		}
 		c.CallerReady, c.waiting = r, true
 	}
 	excess := len(q.callers) - len(ready) - maxIdleCallers
@@ -138,7 +143,9 @@ func (q *queue) front() (begun int, first int64) {
 // restrict adds the callers of a member to its offer. It returns the caller whose task the offer is expected to take,
 // or nil. State may choose another task, and then reports the new counts.
 func (m *member) restrict(o *fsm.Offer) (expected *caller) {
-	o.Restricted = len(m.ring.functions) > 0
+	if o.Restricted = len(m.ring.functions) > 0; m.ring.application != 0 {
+		o.Callers = append(o.Callers, m.ring.application)
+	}
 	// Only a State of Version20 reports stalled retries, so every member can then decode the field.
 	o.SkipsStalled = !m.g.takesStalled() && (m.g.stalled > 0 || slices.ContainsFunc(m.q.callers, func(c *caller) bool { return c.Stalled }))
 	for _, c := range m.q.callers {

@@ -10,6 +10,7 @@ import (
 // for a worker therefore takes one step for each program, regardless of its number of workers.
 type ring struct {
 	functions   []fsm.CallerID // see fsm.SlotSpec
+	application fsm.CallerID   // the application among functions, or 0
 	front, back *member
 	refs        int // members that belong to it
 }
@@ -25,10 +26,10 @@ type member struct {
 	in         bool
 }
 
-// serves reports whether the workers of the ring may run the own steps of a caller.
+// serves reports whether the workers of the ring may run the tasks of a caller.
 func (r *ring) serves(caller fsm.CallerID) bool {
 	_, found := slices.BinarySearch(r.functions, caller)
-	return found || caller == 0 || len(r.functions) == 0
+	return found || caller == 0 || r.application == 0 && caller.IsOpenToUnnamed(len(r.functions) > 0)
 }
 
 // head returns the first member with a free slot, or nil.
@@ -43,7 +44,7 @@ func (r *ring) head() *member {
 func (q *queue) join(g *group, functions []fsm.CallerID) member {
 	i := slices.IndexFunc(q.rings, func(r *ring) bool { return slices.Equal(r.functions, functions) })
 	if i < 0 {
-		i, q.rings = len(q.rings), append(q.rings, &ring{functions: functions})
+		i, q.rings = len(q.rings), append(q.rings, &ring{functions: functions, application: fsm.ApplicationAmong(functions)})
 	}
 	q.rings[i].refs++
 	return member{g: g, q: q, ring: q.rings[i]}

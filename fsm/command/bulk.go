@@ -102,6 +102,9 @@ func (c *Bulk) feature() *Feature {
 	if c.Once {
 		return featureCancelOnce
 	}
+	if IsApplicationName(c.Build) {
+		return featureApplications
+	}
 	if c.RequireConfirmation || c.Build != "" || c.Drain || len(c.Confirmed)+len(c.Steps) > 0 {
 		return FeatureRepairs
 	}

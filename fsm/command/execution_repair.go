@@ -195,7 +195,7 @@ type UpgradeExecution struct {
 	// gives nothing.
 	Output []byte
 	Input  []byte // JSON object: the execution's input; empty keeps what it has
-	// Build is the build to move to. With it, Version 0 keeps the version.
+	// Build is the build or the named application to move to. With it, Version 0 keeps the version.
 	Build string
 	// Drain requires that Build is current, and that Confirm is the current digest of View.CheckDrain.
 	Drain bool
@@ -203,6 +203,9 @@ type UpgradeExecution struct {
 }
 
 func (c *UpgradeExecution) feature() *Feature {
+	if IsApplicationName(c.Build) {
+		return featureApplications
+	}
 	return FeatureRepairs.when(c.usesPlan() || c.Build != "" || c.Drain)
 }
 
@@ -227,7 +230,7 @@ func (c *UpgradeExecution) validate() *Rejection {
 	if c.Version < 0 {
 		return BadField("version", "must not be negative")
 	}
-	if rej := FirstRejection(checkExec("execution", c.Exec), checkObject("output", c.Output), checkObject("input", c.Input), c.checkDigest(), checkOptionalBuild(c.Build)); rej != nil {
+	if rej := FirstRejection(checkExec("execution", c.Exec), checkObject("output", c.Output), checkObject("input", c.Input), c.checkDigest(), checkBuildOrApplication(c.Build)); rej != nil {
 		return rej
 	}
 	for ref, v := range expr.Members(c.Output) {

@@ -408,7 +408,8 @@ type Advanced struct {
 
 // CallReceipt confirms that a call is recorded.
 type CallReceipt struct {
-	ID uint32 // the serial of the call's first attempt
+	ID      uint32 // the serial of the call's first attempt
+	Warning string // for the worker's log; empty before NamedApplications
 	// The remaining fields are set if that attempt is leased to the function's worker.
 	Lease          Lease
 	ResponseMillis types.Millis

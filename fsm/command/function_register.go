@@ -30,6 +30,8 @@ type RegisterFunction struct {
 	// Alone means that no node had a connected worker for any version of the function. The sender checks that only for new
 	// InputFields, and from NewInputsAreMarked on.
 	Alone bool
+	// Application is the name of the worker's application, if it is not pinned.
+	Application string
 }
 
 // NewInputsAreMarked is the State version from which a classic function records whether its input is newer than its deployment.
@@ -52,6 +54,9 @@ func (c *RegisterFunction) DeclaresTools() bool {
 }
 
 func (c *RegisterFunction) feature() *Feature {
+	if c.Application != "" {
+		return featureApplications
+	}
 	if c.Alone {
 		return featureNewInputs
 	}
@@ -86,6 +91,7 @@ func (c *RegisterFunction) dataFields(f *store.Codec) {
 	store.Str(f, 301, &c.StateFields)
 	store.Num(f, 302, &c.StateVersion)
 	f.Flag(303, &c.Alone)
+	store.Str(f, 304, &c.Application)
 }
 
 func (c *RegisterFunction) optionFields(f *store.Codec) {
@@ -115,7 +121,7 @@ func (c *RegisterFunction) validate() *Rejection {
 		return BadField("name", "has ", Itoa(int64(len(c.Name))), " bytes; at most ", Itoa(int64(maxFunctionName)), " are allowed")
 	}
 	return FirstRejection(CheckName("name", c.Name, true), CheckName("domain", c.Domain, false), checkProtocol(c.Protocol), c.validateEntity(), c.validateRequests(), c.validateTools(),
-		c.validateSettings())
+		c.validateSettings(), checkOptionalApplication(c.Application))
 }
 
 func (c *RegisterFunction) validateEntity() *Rejection {

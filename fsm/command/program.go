@@ -6,7 +6,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/store"
 )
 
-// Program lists the functions and steps of a worker without a build. Such a worker has no application name, so these
+// Program lists the functions and steps of a worker without a build. Unless the worker names its application, these
 // lists are all that identifies its code.
 type Program struct {
 	// Functions has queue names such as checkout.v1. Both lists are sorted, and their names have no domain.
@@ -17,6 +17,8 @@ type Program struct {
 	Polls bool
 	// Worker is the name of one worker of the program.
 	Worker string
+	// Application is empty for an unnamed program.
+	Application string
 }
 
 // Fields encodes or decodes the program.
@@ -26,6 +28,7 @@ func (p *Program) Fields(f *store.Codec) {
 	f.Flag(3, &p.InDomain)
 	f.Flag(4, &p.Polls)
 	store.Str(f, 5, &p.Worker)
+	store.Str(f, 6, &p.Application)
 }
 
 // ID returns the key of the program in State, which does not depend on Worker. Programs with functions have the lower
@@ -49,6 +52,13 @@ type RecordProgram struct {
 	Connects bool
 }
 
+func (c *RecordProgram) feature() *Feature {
+	if c.Application != "" {
+		return featureApplications
+	}
+	return featurePrograms
+}
+
 func (c *RecordProgram) fields(f *store.Codec) {
 	c.Fields(f)
 	f.Flag(20, &c.Connects)
@@ -59,7 +69,7 @@ func (c *RecordProgram) validate() *Rejection {
 	if n := len(c.Functions) + len(c.Steps); n == 0 || n > maxNames || !slices.IsSorted(c.Functions) || !slices.IsSorted(c.Steps) {
 		return BadField("functions", "a program must have sorted lists with 1 to ", Itoa(maxNames), " functions and steps")
 	}
-	rej := CheckName("worker", c.Worker, false)
+	rej := FirstRejection(CheckName("worker", c.Worker, false), checkOptionalApplication(c.Application))
 	for _, name := range slices.Concat(c.Functions, c.Steps) {
 		rej = FirstRejection(rej, CheckName("name", name, true))
 	}

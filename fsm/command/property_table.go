@@ -131,8 +131,11 @@ var Table = [...]Declaration{
 	181: {empty[PromoteBuild], InNamespace, FeatureByFields, urgent, AddsMetadata, NoTasks, NotMasked, Audit{OfTarget, "build.promote"}},
 	182: {empty[DeleteBuild], InNamespace, FeatureBuilds, normal, NoGrowth, NoTasks, NotMasked, Audit{OfTarget, "build.delete"}},
 	183: {empty[SetBuildWaker], InNamespace, FeatureBuilds, urgent, NoGrowth, NoTasks, NotMasked, Audit{OfTarget, "build.wake"}},
-	184: {empty[RecordProgram], InNamespace, featurePrograms, normal, NoGrowth, NoTasks, NotMasked, notAudited},
+	184: {empty[RecordProgram], InNamespace, FeatureByFields, normal, NoGrowth, NoTasks, NotMasked, notAudited},
 	185: {empty[DeclareFields], InNamespace, featurePayloadFields, normal, AddsMetadata, NoTasks, NotMasked, notAudited},
+	186: {empty[RegisterApplication], InNamespace, featureApplications, normal, AddsMetadata, NoTasks, NotMasked, Audit{OfTarget, "build.register"}},
+	187: {empty[ChangeApplication], InNamespace, featureApplications, urgent, NoGrowth, NoTasks, NotMasked, Audit{OfTarget, ActionByFields}},
+	188: {empty[DeclareSteps], InNamespace, featureApplications, normal, AddsMetadata, NoTasks, NotMasked, notAudited},
 
 	190: {empty[StartReplay], InNamespace, FeatureBuilds, normal, StartsWork, NoTasks, NotMasked, notAudited},
 

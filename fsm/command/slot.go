@@ -22,8 +22,8 @@ type Offer struct {
 	Queue  Queue
 	Worker string       // as the worker calls itself, at most MaxName bytes
 	Lease  LeaseRequest // zero before ShortLeases
-	// Restricted means that the worker serves functions, so it may run only the own steps of Callers. Both fields are
-	// zero before OwnSteps.
+	// Restricted means that the worker serves functions or has a name, so it may run only the tasks of Callers. Both
+	// fields are zero before OwnSteps.
 	Restricted bool
 	Callers    []CallerID
 	// SkipsStalled excludes the retries of stalled calls. It is false before Version20.
@@ -42,10 +42,6 @@ func (o *Offer) fields(f *store.Codec) {
 	store.Each(f, 9, &o.Callers, store.Num)
 	f.Flag(10, &o.SkipsStalled)
 }
-
-// CallerID identifies all versions of a function, or all methods of an entity type. It is a hash, so that offers stay
-// small. The value 0 stands for tasks that any worker may run. The values are stored.
-type CallerID uint64
 
 // StreamID names a worker's connection on its node; never used twice within a boot.
 type StreamID uint64
@@ -67,7 +63,8 @@ type SlotSpec struct {
 	Owner string
 	// Lease requests short leases for all slots.
 	Lease LeaseRequest
-	// Functions is the sorted list of the functions that the worker serves on any of its streams.
+	// Functions is the sorted list of the callers that the worker serves on any of its streams: its functions, or its
+	// application and the pools of its shared steps.
 	Functions []CallerID
 	// Shared lists the queues of the steps that the worker declares as shared.
 	Shared []Queue

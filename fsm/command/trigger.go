@@ -23,9 +23,14 @@ type SetTriggers struct {
 	// MayChange has the kinds for which the sender is authorised. The command is rejected if it would change another.
 	MayChange TriggerKinds
 	Domain    string // of the worker
+	// Application is the name of the worker's application, if it is not pinned. Such a worker removes no trigger.
+	Application string
 }
 
 func (c *SetTriggers) feature() *Feature {
+	if c.Application != "" {
+		return featureApplications
+	}
 	if c.Domain != "" {
 		return featureDomainDeclarations
 	}
@@ -40,6 +45,7 @@ func (c *SetTriggers) fields(f *store.Codec) {
 	store.List(f, 3, &c.Triggers, (*Trigger).fields)
 	store.Num(f, 4, &c.MayChange)
 	store.Str(f, 160, &c.Domain)
+	store.Str(f, 161, &c.Application)
 }
 
 func (c *SetTriggers) validate() *Rejection {

@@ -278,7 +278,7 @@ func TestEveryCommandIsAuditedOrExempt(t *testing.T) {
 	exempt := strings.Fields(`CompleteTask FailTask ProgressTask ExtendLeases ReturnLease AppendLogs Signal PushMessage PublishEvent Piece
 		BeginTerm RaiseIncarnation RaiseVersion FinishJob PlanSchedule AnswerCondition AnswerSchemaCheck RecallExecution ResolveKeys
 		ReencryptSecret RecordDenials AcknowledgeAudit AppendChunks CheckpointTask AdvanceFunction SetTracing MarkSpansSent HashIdleKeys
-		IssueCallback CompleteCallback StartReplay RecordProgram RecordBlockedWorker DeclareFields
+		IssueCallback CompleteCallback StartReplay RecordProgram RecordBlockedWorker DeclareFields DeclareSteps
 		RecordOperation PutToken ChangeMember SetClusterSize AcceptLoss`) // the API boundary records the last four with a non-empty RecordOperation
 	for typ, k := range command.KindByType {
 		if name := typ.Elem().Name(); admin.NeedsPrincipal(command.NewBody(uint64(k))) == slices.Contains(exempt, name) {

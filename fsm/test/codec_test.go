@@ -153,7 +153,9 @@ func everyCommand() []*command.Command {
 		&command.Command{Body: &command.UpdateNamespace{Settings: access.NamespaceSettings{Name: "a", Description: "d"}, SetsDescription: true}},
 		&command.Command{Body: &command.DeleteNamespace{Name: "a", CheckedAt: 7}}, command.NewCommand(types.FirstNamespace, &command.PauseQueue{Queue: "a"}),
 		&command.Command{Body: &command.DeclareFields{Build: "shop/1", Domain: "eu", Program: "f", Payloads: []command.PayloadFields{{Name: "f", Version: 1, Request: "r", Input: "{}", Result: `"int"`}}}},
-		&command.Command{Body: &command.FailTask{Task: task, Lease: 7, CodeMismatch: true, Outdated: true}})
+		&command.Command{Body: &command.FailTask{Task: task, Lease: 7, CodeMismatch: true, Outdated: true}},
+		&command.Command{Body: applicationWith("shop", "f.v1", "pay", "undo!")}, &command.Command{Body: &command.ChangeApplication{Name: "shop", Release: []string{"pay"}}},
+		&command.Command{Body: &command.DeclareSteps{Declarer: "shop", Steps: []command.StepFacts{{Name: "pay", Compensation: "undo", AlsoRemote: true}}}})
 }
 
 var referenceKey = &command.ReferenceKey{Name: "enc:k", Value: "key"}
@@ -325,8 +327,8 @@ func TestBytesOfRecordsAreForEver(t *testing.T) {
 	rows := map[store.TableID]int{}
 	for file, state := range map[string]*state.State{"records16_requests.golden": livedRequests(t), "records18_parked.golden": livedParkedCalls(t),
 		"records18_keys.golden": livedKeys(t), "records18_builds.golden": livedBuilds(t), "records19_programs.golden": livedPrograms(t),
-		"records20_fields.golden": livedFields(t),
-		"records.golden":          lived(t).a, "records13.golden": f.a, "records14.golden": secrets.a, "records15.golden": declared.a,
+		"records20_fields.golden": livedFields(t), "records20_applications.golden": livedApplications(t),
+		"records.golden": lived(t).a, "records13.golden": f.a, "records14.golden": secrets.a, "records15.golden": declared.a,
 		"records16_entities.golden": livedEntities(t), "records16_calls.golden": livedCallOptions(t), "records17_tools.golden": livedTools(t)} {
 		var lines []string
 		for table := range view.Snapshot(state).Tables() {

@@ -29,6 +29,8 @@ func (c *chaos) applyRareCommands() {
 	apply(&command.PauseDispatch{}, &command.PauseDispatch{Resume: true})
 	apply(&command.RecordBlockedWorker{Worker: "w", Queues: []command.Queue{"a", "b", name}})
 	apply(declareStep("", "a", objectWith(name)))
+	apply(applicationWith(name, "a", "b!"), &command.DeclareSteps{Declarer: name, Steps: []command.StepFacts{{Name: "a", Compensation: "b"}}},
+		&command.ChangeApplication{Name: name, Take: true}, &command.ChangeApplication{Name: name, Delete: true})
 	apply(&command.AcceptLoss{From: 1, To: 2})
 
 	settings := access.NamespaceSettings{Name: name, MaxOpen: 1}

@@ -16,7 +16,7 @@ import (
 const postWithin = 30 * time.Second
 
 // withoutRequestID lists the RPCs whose requests have no such field.
-var withoutRequestID = []string{"BuildService/Register", "EventService/Publish", "FunctionService/Register", "FunctionService/RegisterSteps", "AccessService/IssueToken", "ClusterService/CreateToken"}
+var withoutRequestID = []string{"BuildService/Register", "BuildService/RegisterApplication", "EventService/Publish", "FunctionService/Register", "FunctionService/RegisterSteps", "AccessService/IssueToken", "ClusterService/CreateToken"}
 
 // response holds the fields of a success or an error that the pressure workload uses.
 type response struct {

@@ -108,6 +108,8 @@ var sources = []source{
 	{commands: "SetStepDefaults", path: "FunctionService/RegisterSteps", body: `"steps":[{"name":"pressure_$N","retries":1}]`, remove: "DefinitionService/DeleteTaskType"},
 	{commands: "DeclareFields", path: "FunctionService/RegisterSteps", body: `"steps":[{"name":"declared_$N","fields":{"input":"{}"}}]`},
 	{commands: "RegisterBuild", path: "BuildService/Register", body: `"name":"pressure/$N","steps":[{"name":"unused_$N","retries":1}]`},
+	{commands: "RegisterApplication", path: "BuildService/RegisterApplication", body: `"name":"pressure-named","steps":["named_$N"]`},
+	{commands: "DeclareSteps", path: "FunctionService/RegisterSteps", body: `"steps":[{"name":"undone_$N","compensation":"undo"}]`},
 	{commands: "PromoteBuild", path: "BuildService/Promote", body: `"name":"pressure/first","force":true`},
 	{commands: "PutTaskType", path: "DefinitionService/Apply", body: named(`"retryCount":1,"description":"$PAD"`), kib: 30, remove: "DefinitionService/DeleteTaskType"},
 	{commands: "PutSecret", path: "SettingService/PutSecret", body: `"name":"pressure_$N","value":"$PAD"`, kib: 30, remove: "SettingService/DeleteSecret"},

@@ -252,6 +252,12 @@ func DoCommand(s *state.State, b command.Body) (command.Result, *command.Rejecti
 		return deploy.DeleteBuild(s, c)
 	case *command.DeclareFields:
 		return deploy.DeclareFields(s, c)
+	case *command.RegisterApplication:
+		return deploy.RegisterApplication(s, c)
+	case *command.ChangeApplication:
+		return deploy.ChangeApplication(s, c)
+	case *command.DeclareSteps:
+		return deploy.DeclareSteps(s, c)
 	case *command.RecordProgram:
 		return deploy.RecordProgram(s, c)
 	case *command.SetBuildWaker:

@@ -16,7 +16,7 @@ func LookupDefinition(s *state.State, name string, version int32) (*state.Defini
 		return s.Definitions.Get(state.DefinitionKey{Name: name, Version: version})
 	}
 	for k, d := range s.Definitions.Before(state.DefinitionKey{Name: name, Version: 1<<31 - 1}) {
-		if k.Name == name && (s.HasBuilds() || d.Domain != "") {
+		if k.Name == name && (s.HasBuilds() || d.Domain != "" || d.AddedBy != "" && s.HasNamedApplications()) {
 			d = defaultVersion(s, d)
 		}
 		return d, k.Name == name

@@ -71,6 +71,58 @@ func buildOfRetry(s *state.State, e *state.Execution, attempt *state.Task, step 
 	return ""
 }
 
+// OfRemoteRetry returns the build on which the retry of a function's call waits, and the current build of that application.
+// Both are empty unless that is another application than the function's. They are equal if no newer code has the step.
+func OfRemoteRetry(s *state.State, e *state.Execution, t *state.Task) (used, current string) {
+	if !s.HasBuilds() || !e.IsCall(t) || t.Retry == 0 || callerServes(s, e, t) {
+		return "", ""
+	}
+	step := s.NodeOf(e, t.Node).Queue()
+	used = buildOfAttempt(s, t, step)
+	app := ApplicationOf(used)
+	if q, _ := s.Queues.Get(t.Queue); app == "" || app == ApplicationOf(OfExecution(s, e)) || q.Name != QueueName(used, "", step) {
+		return "", ""
+	}
+	a, _ := s.Applications.Get(app)
+	if !declaresStep(s, a.Current, step) || command.IsNoBuild(used) && OtherProgramHas(s, app, step) {
+		return used, used
+	}
+	return used, a.Current
+}
+
+// retriesRetainBuilds is the State version from which a function depends on the build of a retry until that retry ends.
+const retriesRetainBuilds = command.Version20
+
+// maxRetainingScan limits the tasks that BuildsOfRetries reads.
+const maxRetainingScan = 64
+
+// BuildsOfRetries returns the retained builds that an open retry of a function may still use, so that a drain finds it.
+func BuildsOfRetries(s *state.State, e *state.Execution) (builds []string) {
+	if e.Function == nil || e.Status.Terminal() || !s.Since(retriesRetainBuilds) {
+		return nil
+	}
+	read, left := 0, int(e.OpenAll)
+	if fn, ok := s.FunctionTask(e); ok && fn.Open() {
+		left--
+	}
+	for id, t := range s.Tasks.Before(types.TaskID{Exec: e.ID, Serial: math.MaxUint32}) {
+		if id.Exec != e.ID || left <= 0 {
+			break
+		}
+		if read++; read > maxRetainingScan {
+			return e.Pin().Retained
+		}
+		if !t.Open() || !e.IsCall(t) {
+			continue
+		}
+		left--
+		if used, _ := OfRemoteRetry(s, e, t); slices.Contains(e.Pin().Retained, used) && !slices.Contains(builds, used) {
+			builds = append(builds, used)
+		}
+	}
+	return builds
+}
+
 // buildOfCompensation returns the build that e keeps for a recorded compensation, or "".
 func buildOfCompensation(s *state.State, e *state.Execution, row *state.RecordedCompensation, step string) string {
 	build := row.Build
@@ -107,7 +159,7 @@ func RetainForCompensation(s *state.State, e *state.Execution, source *state.Tas
 		}
 		row.Build = cmp.Or(build, unownedPlain)
 	}
-	retainBuild(s, e, build)
+	RetainBuild(s, e, build)
 }
 
 // MoveEarlierWork gives the compensations of a moved execution to the target, if they belong to its application. A drain
@@ -121,7 +173,7 @@ func MoveEarlierWork(s *state.State, e *state.Execution, target string, drains b
 	stays := func(used, step string) bool {
 		isOtherProgram := drains && used == NoBuildOf(app) && OtherProgramHas(s, app, step)
 		if isOtherProgram {
-			retainBuild(s, e, used)
+			RetainBuild(s, e, used)
 		}
 		return isOtherProgram || ApplicationOf(used) != app
 	}

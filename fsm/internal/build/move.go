@@ -21,6 +21,9 @@ func CheckMove(s *state.State, c *state.Change) *command.Rejection {
 	if c.Build == "" {
 		return nil
 	}
+	if command.IsApplicationName(c.Build) {
+		return checkMoveToApplication(s, c)
+	}
 	if _, rej := Find(s, c.Build); rej != nil {
 		return rej
 	}

@@ -32,7 +32,7 @@ func RecordedEffects(s *state.State, e *state.Execution, target string) (found b
 		}
 		found = true
 		t, name := s.NewestAttempt(e, f), state.CodeName{Name: c.Name, Step: c.Kind == def.CallStep}
-		if target == "" || checked[name] || t.Status != types.TaskStatusCompleted || s.IsInlineStep(e, t) {
+		if target == "" || command.IsApplicationName(target) || checked[name] || t.Status != types.TaskStatusCompleted || s.IsInlineStep(e, t) {
 			continue
 		}
 		checked[name] = true

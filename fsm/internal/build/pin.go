@@ -58,7 +58,7 @@ func IndexExecution(s *state.State, e *state.Execution) {
 // application owned its name.
 func OfExecution(s *state.State, e *state.Execution) string {
 	if e.Build() == "" && e.Function != nil {
-		if app := s.OwnerOf(state.CodeName{Name: s.PlanOf(e).Name}); app != "" && !alwaysHasDomain(s, e) {
+		if app := s.OwnerOf(state.CodeName{Name: s.PlanOf(e).Name}); app != "" && !alwaysHasDomain(s, e) && !isInOtherApplication(s, e, app) {
 			return NoBuildOf(app)
 		}
 	}
@@ -76,14 +76,14 @@ func RetainForAttempt(s *state.State, e *state.Execution, t *state.Task) {
 		return
 	}
 	if app := s.OwnerOf(state.CodeName{Name: string(q.Name), Step: true}); app != "" {
-		retainBuild(s, e, NoBuildOf(app))
+		RetainBuild(s, e, NoBuildOf(app))
 	} else if s.Builds.Has(q.Build) {
-		retainBuild(s, e, q.Build)
+		RetainBuild(s, e, q.Build)
 	}
 }
 
-// retainBuild makes an execution that the caller may change depend on a build.
-func retainBuild(s *state.State, e *state.Execution, name string) {
+// RetainBuild makes an execution that the caller may change depend on a build.
+func RetainBuild(s *state.State, e *state.Execution, name string) {
 	if name != "" && name != e.Build() && !slices.Contains(e.Pin().Retained, name) {
 		ChangePin(s, e, func(p *state.BuildPin) { p.Retained = append(p.Retained, name) })
 	}
@@ -106,7 +106,7 @@ func AdoptExecution(s *state.State, e *state.Execution) *state.Execution {
 		step := routedStepOf(s, e, &row)
 		if app := s.OwnerOf(state.CodeName{Name: step, Step: true}); app != "" && (command.IsNoBuild(row.Build) || row.Build == "" && usedBuildWith(s, e, step) == "") {
 			e = s.Executions.Mut(e)
-			retainBuild(s, e, NoBuildOf(app))
+			RetainBuild(s, e, NoBuildOf(app))
 		}
 	}
 	s.Spend(read / state.TasksReadPerUnit)

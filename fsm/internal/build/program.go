@@ -37,7 +37,7 @@ func ProgramHas(p *command.Program, n state.CodeName) bool {
 // CommonFunction returns the name of a function that two programs declare, or "".
 func CommonFunction(a, b *command.Program) string {
 	for _, queue := range a.Functions {
-		if name := FunctionName(queue); a.InDomain == b.InDomain && ProgramHas(b, state.CodeName{Name: name}) {
+		if name := FunctionName(queue); a.InDomain == b.InDomain && a.Application == b.Application && ProgramHas(b, state.CodeName{Name: name}) {
 			return name
 		}
 	}
@@ -57,18 +57,19 @@ type ProgramHistory struct {
 
 type programName struct {
 	state.CodeName
-	inDomain bool
+	inDomain    bool
+	application string
 }
 
 // identifyingNames returns the functions of a program, or its steps if it has none. A poll names only some steps of its
 // worker, so it identifies nothing.
 func identifyingNames(p *command.Program) (names []programName) {
 	for _, queue := range p.Functions {
-		names = append(names, programName{state.CodeName{Name: FunctionName(queue)}, p.InDomain})
+		names = append(names, programName{state.CodeName{Name: FunctionName(queue)}, p.InDomain, p.Application})
 	}
 	if len(p.Functions) == 0 && !p.Polls {
 		for _, step := range p.Steps {
-			names = append(names, programName{state.CodeName{Name: step, Step: true}, p.InDomain})
+			names = append(names, programName{state.CodeName{Name: step, Step: true}, p.InDomain, p.Application})
 		}
 	}
 	return names

@@ -33,6 +33,9 @@ func OfTask(s *state.State, e *state.Execution, t *state.Task, n *def.Node) stri
 	if e.IsFunctionTask(t) || e.IsCall(t) && callerServes(s, e, t) {
 		return e.Build()
 	}
+	if app := s.ApplicationOf(e); app != "" && slices.Contains(s.DeclarersOf(state.CodeName{Name: n.Queue(), Step: true}).Private, app) && t.Retry == 0 && !e.IsCompensation(t) {
+		return e.Build() // Another process of its named application serves the step.
+	}
 	if s.Since(command.RecordedOwners) {
 		switch build := buildOfEarlierWork(s, e, t, n.Queue()); build {
 		case "":

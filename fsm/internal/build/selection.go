@@ -22,7 +22,7 @@ func PinNewExecution(s *state.State, c *state.Change) *command.Rejection {
 	if req := x.Request; req != nil {
 		pin = state.BuildPin{Own: req.Build, Explicit: req.Build != "", AnyVersion: req.Version == 0 && len(req.Definition) == 0}
 	}
-	if !s.HasBuilds() && !pin.Explicit {
+	if inheritApplication(s, c); !s.HasBuilds() && !pin.Explicit {
 		return nil
 	}
 	if x.Proven {
@@ -112,6 +112,7 @@ func Select(s *state.State, e *state.Execution, pin state.BuildPin) (build strin
 	switch o, owned := s.Owners.Get(x.name); {
 	case pin.Explicit && x.try(pin.Own):
 		return x.build, x.version
+	case isInOtherApplication(s, e, o.Application):
 	case alwaysHasDomain(s, e):
 		x.tryPlain()
 	case x.p.Entity == "" && x.try(inheritedBuild(s, e)):

@@ -47,6 +47,9 @@ func DeleteBuild(s *state.State, c *command.DeleteBuild) (command.Result, *comma
 
 func removeBuild(s *state.State, name string) {
 	s.Builds.Drop(name)
+	for _, step := range build.CodeOf(s, name).Steps {
+		s.StepRecords.Drop(state.StepKey{Step: step.Name, Declarer: name})
+	}
 	s.BuildCode.Drop(name)
 	if a, _ := s.Applications.Get(build.ApplicationOf(name)); a.Previous == name {
 		a.Previous = ""

@@ -75,7 +75,7 @@ func setShares(s *state.State, c *command.PromoteBuild, before state.Application
 // keep that decision, even if the other program has no worker at that moment.
 func IsForeignStep(s *state.State, c *command.PromoteBuild, n state.CodeName) bool {
 	app, owner := build.ApplicationOf(c.Build), s.OwnerOf(n)
-	return n.Step && !c.Take && owner != app && (owner != "" || slices.Contains(c.Foreign, n.Name) || build.PromotedBuildHas(s, app, n))
+	return n.Step && !c.Take && owner != app && (owner != "" || otherNamedOwner(s, n, app) != "" || slices.Contains(c.Foreign, n.Name) || build.PromotedBuildHas(s, app, n))
 }
 
 // claimNames makes the application the owner of a build's names. Two applications may have a step with the same name,
@@ -85,14 +85,14 @@ func claimNames(s *state.State, c *command.PromoteBuild, before state.Applicatio
 	taken := formerOwners(s, c)
 	for _, n := range build.CodeOf(s, c.Build).Names() {
 		o, _ := s.Owners.Get(n)
-		switch {
+		switch named := otherNamedOwner(s, n, app); {
 		case IsForeignStep(s, c, n):
 			continue
-		case o.Application == app, !build.PromotedBuildHas(s, o.Application, n), c.Take && full:
+		case o.Application == app, named == "" && !build.PromotedBuildHas(s, o.Application, n), c.Take && full:
 		case c.Take, c.Build == before.Current:
 			continue
 		default:
-			return command.Reject(command.Conflict, n.Kind(), " ", command.Quote(n.Name), " belongs to application ", command.Quote(o.Application)).
+			return command.Reject(command.Conflict, n.Kind(), " ", command.Quote(n.Name), " belongs to application ", command.Quote(cmp.Or(named, o.Application))).
 				Advise("; rename it, or run ", state.AdviseOnBuild("promote", c.Build).WithSwitch("take").If("the build should receive the new work of that name"), " to receive its new work")
 		}
 		if former, ok := taken[n]; ok {

@@ -16,12 +16,16 @@ func refuseForeignEntity(s *state.State, c *command.RegisterFunction) *command.R
 	if c.Entity == "" || !s.Since(command.RecordedOwners) || !isFromWorker(c) {
 		return nil
 	}
-	owner := exclusiveOwner(s, c, "")
+	owner := exclusiveOwner(s, c, c.Application)
 	if owner == "" || hasKnownState(s, c) && isKnownMethod(s, state.CodeName{Name: c.Name}) {
 		return nil
 	}
+	setting := command.Join(owner, "/ID")
+	if s.IsNamedApplication(owner) {
+		setting = owner
+	}
 	return command.Reject(command.Conflict, "cannot register method ", command.Quote(c.Name), ": entity type ", command.Quote(c.Entity), " belongs to application ", command.Quote(owner),
-		", which declares other methods or fields; rename the type, use another namespace, or set PAWL_BUILD=", owner, "/ID if this is that application")
+		", which declares other methods or fields; rename the type, use another namespace, or set PAWL_BUILD=", setting, " if this is that application")
 }
 
 func hasKnownState(s *state.State, c *command.RegisterFunction) bool {
@@ -31,7 +35,7 @@ func hasKnownState(s *state.State, c *command.RegisterFunction) bool {
 
 // isKnownMethod includes the methods of recorded programs, because the owner's first build may have omitted one.
 func isKnownMethod(s *state.State, n state.CodeName) bool {
-	if s.OwnerOf(n) != "" {
+	if s.OwnerOf(n) != "" || s.Declarers.Has(n) {
 		return true
 	}
 	s.Spend(s.Programs.Len() / state.TasksReadPerUnit)

@@ -19,6 +19,9 @@ func RegisterFunction(s *state.State, c *command.RegisterFunction) (command.Resu
 	if rej != nil {
 		return command.Result{}, rej
 	}
+	if c.Domain == "" && isFromWorker(c) && s.IsGuest(c.Name, c.Application) {
+		return res, registerGuest(s, c, !res.Repeated)
+	}
 	claimForOnlyDomain(s, c)
 	if rej := registerSettings(s, c); rej != nil {
 		return command.Result{}, rej

@@ -43,7 +43,7 @@ type NameConflict struct {
 
 // ownerOfStep returns the declarer that receives the outside calls of a step, which app does not own.
 func ownerOfStep(s *state.State, programs []state.RecordedProgram, app string, n state.CodeName) Declarer {
-	if owner := s.OwnerOf(n); owner != "" {
+	if owner := cmp.Or(s.OwnerOf(n), otherNamedOwner(s, n, app)); owner != "" {
 		return Declarer{Application: owner}
 	}
 	for i := range programs {
@@ -52,6 +52,14 @@ func ownerOfStep(s *state.State, programs []state.RecordedProgram, app string, n
 		}
 	}
 	return Declarer{}
+}
+
+// otherNamedOwner returns the named application other than app that receives the work of a name, or "".
+func otherNamedOwner(s *state.State, n state.CodeName, app string) string {
+	if d := s.DeclarersOf(n); d.Owner != app && d.Has(d.Owner) && s.OwnerOf(n) == "" {
+		return d.Owner
+	}
+	return ""
 }
 
 // PromotionConflicts implements View.PromotionConflicts.
@@ -101,7 +109,7 @@ func ownerOfMethod(s *state.State, programs []state.RecordedProgram, name string
 	app, code := build.ApplicationOf(name), build.CodeOf(s, name)
 	if owner := s.OwnerOf(n); owner == app {
 		return Declarer{}, false
-	} else if owner != "" {
+	} else if owner != "" || otherNamedOwner(s, n, app) != "" {
 		return applicationOfMethod(s, n)
 	}
 	for i := range programs {
@@ -114,13 +122,17 @@ func ownerOfMethod(s *state.State, programs []state.RecordedProgram, name string
 	return Declarer{}, false
 }
 
-// applicationOfMethod returns the owner of a method if one of its promoted builds declares it, or the zero value.
+// applicationOfMethod returns the owner of a method if one of its promoted builds or its named program declares it, or
+// the zero value.
 func applicationOfMethod(s *state.State, n state.CodeName) (_ Declarer, forwardOnly bool) {
 	owner := s.OwnerOf(n)
 	for _, promoted := range build.Promoted(s, owner) {
 		if f := build.CodeOf(s, promoted).Function(n.Name, 0); f != nil {
 			return Declarer{Application: owner}, f.ForwardOnly
 		}
+	}
+	if d := s.DeclarersOf(n); owner == "" && d.Has(d.Owner) {
+		return Declarer{Application: d.Owner}, true
 	}
 	return Declarer{}, false
 }

@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/internal/build"
 	"github.com/pawlhq/pawl/fsm/internal/state"
@@ -13,6 +14,12 @@ import (
 // ApplyBuildChange moves the executions that build.CheckMove has checked.
 func ApplyBuildChange(s *state.State, c *state.Change) {
 	if c.Build == "" {
+		return
+	}
+	if command.IsApplicationName(c.Build) {
+		c.E, _ = s.Find(c.E.ID)
+		c.E = s.Executions.Mut(s.Changing(c.E))
+		moveToApplication(s, c.E, c.Build)
 		return
 	}
 	for _, e := range build.MovedExecutions(s, c) {
@@ -48,7 +55,14 @@ func moveToBuild(s *state.State, c *state.Change, e *state.Execution) {
 
 // RerouteTasks moves the waiting tasks of an execution that the caller may change to the queues of its builds.
 func RerouteTasks(s *state.State, e *state.Execution) {
-	var open []*state.Task
+	for _, t := range openTasks(s, e) {
+		if canReroute(s, e, t) {
+			reroute(s, e, t)
+		}
+	}
+}
+
+func openTasks(s *state.State, e *state.Execution) (open []*state.Task) {
 	read := 0
 	if fn, ok := s.FunctionTask(e); ok && fn.Open() { // it is usually the oldest task, so the scan can end before it
 		open = append(open, fn)
@@ -62,11 +76,19 @@ func RerouteTasks(s *state.State, e *state.Execution) {
 		}
 	}
 	s.Spend(len(open) + read/state.TasksReadPerUnit)
-	for _, t := range open {
-		if canReroute(s, e, t) {
-			reroute(s, e, t)
-		}
+	return open
+}
+
+// MoveRemoteRetry moves the waiting retry of a remote call to the current build of its step's owner, unless it is there.
+// A compensation stays, because it must reach the provider of the work that it undoes. The caller may change e.
+func MoveRemoteRetry(s *state.State, e *state.Execution, t *state.Task) {
+	used, current := build.OfRemoteRetry(s, e, t)
+	if used == current || e.IsCompensation(t) || t.Place != state.PlaceReady && t.Place != state.PlaceDelayed || !canReroute(s, e, t) {
+		return
 	}
+	n := s.NodeOf(e, t.Node)
+	build.RetainBuild(s, e, current)
+	moveToQueue(s, t, build.AssignQueue(s, InternQueue(s, build.QueueName(current, "", n.Queue()), n.Name), current).ID)
 }
 
 func canReroute(s *state.State, e *state.Execution, t *state.Task) bool {
@@ -76,7 +98,11 @@ func canReroute(s *state.State, e *state.Execution, t *state.Task) bool {
 
 func reroute(s *state.State, e *state.Execution, t *state.Task) {
 	n := s.NodeOf(e, t.Node)
-	switch id, place := QueueFor(s, e, t, n, s.TypeOf(n)), t.Place; {
+	moveToQueue(s, t, QueueFor(s, e, t, n, s.TypeOf(n)))
+}
+
+func moveToQueue(s *state.State, t *state.Task, id state.QueueID) {
+	switch place := t.Place; {
 	case id == t.Queue:
 	case place == state.PlaceWaiting:
 		s.Tasks.Mut(t).Queue = id

@@ -4,7 +4,6 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/internal/state"
 	"github.com/pawlhq/pawl/fsm/types"
 )
@@ -20,7 +19,8 @@ const postpone types.Millis = 1000
 func enterLane(s *state.State, q *state.Queue, t *state.Task) {
 	q.Ready++
 	t.Lane = 0
-	caller, stalled := requiredCaller(s, t, q), IsStalledRetry(s, t)
+	caller, application := callerOfLane(s, t, q)
+	stalled := IsStalledRetry(s, t)
 	needsLane := t.Limits() != "" || caller != 0 || stalled
 	if !q.Shared && !needsLane {
 		return
@@ -29,7 +29,9 @@ func enterLane(s *state.State, q *state.Queue, t *state.Task) {
 	if !needsLane && (name == "" || !limited(s, name)) {
 		return
 	}
-	i := slices.IndexFunc(q.Lanes, func(l state.Lane) bool { return l.Limit == name && l.Caller == caller && l.Stalled == stalled })
+	i := slices.IndexFunc(q.Lanes, func(l state.Lane) bool {
+		return l.Limit == name && l.Caller == caller && l.Application == application && l.Stalled == stalled
+	})
 	if i < 0 && len(q.Lanes) >= maxLanes && !needsLane && !q.HasLane(name) {
 		return
 	}
@@ -39,7 +41,7 @@ func enterLane(s *state.State, q *state.Queue, t *state.Task) {
 			l.Lanes = append(slices.Clip(l.Lanes), q.ID)
 		}
 		i = len(q.Lanes)
-		q.Lanes = append(q.Lanes, state.Lane{N: freeLane(q.Lanes), Limit: name, Caller: caller, Stalled: stalled, Clock: typeClock(q, name, &command.Offer{})})
+		q.Lanes = append(q.Lanes, state.Lane{N: freeLane(q.Lanes), Limit: name, Caller: caller, Application: application, Stalled: stalled, Clock: typeClock(q, name, nil)})
 	}
 	if caller != 0 {
 		if fn, ok := s.FunctionTask(s.ExecOf(t)); ok {

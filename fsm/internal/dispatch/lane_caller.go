@@ -58,9 +58,13 @@ func isRoutedSeparately(s *state.State, e *state.Execution, t *state.Task, q *st
 	return state.DomainFor(e.Domains, c.Name) != ofFunction && (ofFunction != "" || string(q.Name) != c.Name)
 }
 
-// accepts reports whether the offer's worker may run the tasks of a lane.
-func accepts(o *command.Offer, l *state.Lane) bool {
-	return (!l.Stalled || !o.SkipsStalled) && (l.Caller == 0 || !o.Restricted || slices.Contains(o.Callers, l.ServedBy()))
+// accepts reports whether the offer's worker may run the tasks of a lane. A nil offer accepts all lanes.
+func accepts(o *command.Offer, q *state.Queue, l *state.Lane) bool {
+	if o == nil {
+		return true
+	}
+	caller := q.ServedBy(l)
+	return (!l.Stalled || !o.SkipsStalled) && (caller == 0 || slices.Contains(o.Callers, caller) || !o.Restricted && caller.IsOpenToUnnamed(false))
 }
 
 // isCallerDown reports whether a lane has own steps, and no worker serves their function.
@@ -75,7 +79,10 @@ func isCallerDown(s *state.State, l *state.Lane) bool {
 // UnservedLanes returns the lanes of other callers than that of t whose tasks have no worker. They do not delay t.
 func UnservedLanes(s *state.State, q *state.Queue, t *state.Task) (lanes []state.Lane) {
 	for _, l := range q.Lanes {
-		if isCallerDown(s, &l) && !isLanePolled(s, q, &l) && l.Caller != requiredCaller(s, t, q) {
+		if !isCallerDown(s, &l) || isLanePolled(s, q, &l) {
+			continue
+		}
+		if caller, application := callerOfLane(s, t, q); l.Caller != caller || l.Application != application {
 			lanes = append(lanes, l)
 		}
 	}
@@ -85,7 +92,7 @@ func UnservedLanes(s *state.State, q *state.Queue, t *state.Task) (lanes []state
 // typeClock returns the highest clock among the lanes of a task type that an offer accepts.
 func typeClock(q *state.Queue, taskType string, o *command.Offer) (clock uint64) {
 	for _, l := range q.Lanes {
-		if l.Limit == taskType && accepts(o, &l) {
+		if l.Limit == taskType && accepts(o, q, &l) {
 			clock = max(clock, l.Clock)
 		}
 	}
@@ -113,7 +120,7 @@ func shareFairTurn(s *state.State, t *state.Task, o *command.Offer) {
 	clock := max(typeClock(q, taskType, o), fairTag(s, t))
 	for i := range q.Lanes {
 		in := &q.Lanes[i]
-		if in.Limit != taskType || !accepts(o, in) {
+		if in.Limit != taskType || !accepts(o, q, in) {
 			continue
 		}
 		if in.Clock = clock; in.N != t.Lane && LimitOrUnused(s, home.Name).WaitlistIndex(q.ID, in.N) >= 0 {

@@ -40,8 +40,11 @@ func UpdateSuccessors(s *state.State) {
 
 // successorOf returns the value of l.Successor.
 func successorOf(s *state.State, q *state.Queue, l *state.Lane) command.CallerID {
-	if l.Caller == 0 || q.Build != "" || s.Programs.Len() < 2 {
+	if l.Caller == 0 || q.Build != "" {
 		return 0
+	}
+	if named := namedSuccessor(s, q, l); named != 0 || s.Programs.Len() < 2 {
+		return named
 	}
 	var old, next state.RecordedProgram
 	step, inDomain := state.CodeName{Name: l.Limit, Step: true}, string(q.Name) != l.Limit
@@ -50,7 +53,7 @@ func successorOf(s *state.State, q *state.Queue, l *state.Lane) command.CallerID
 			if len(p.Functions) == 0 {
 				break
 			}
-			if p.Last > best.Last && p.InDomain == inDomain && matches(&p) {
+			if p.Last > best.Last && p.InDomain == inDomain && p.Application == "" && matches(&p) {
 				*best = p
 			}
 		}

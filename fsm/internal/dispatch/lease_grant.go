@@ -16,6 +16,9 @@ import (
 // grant leases a task to a slot.
 func grant(s *state.State, e *state.Execution, t *state.Task, o command.Offer) {
 	t = s.Tasks.Mut(t)
+	if e.IsFunctionTask(t) {
+		e = recordApplication(s, e, &o)
+	}
 	noteDispatch(s, e, t, &o)
 	leaveReady(s, t, true)
 	contended := othersWait(s, t)

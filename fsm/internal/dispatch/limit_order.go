@@ -69,7 +69,7 @@ func yieldPermit(s *state.State, t *state.Task, o *command.Offer) bool {
 // competitors returns the next task of each polled lane that waits for a limit, except for the lanes that o can take.
 func competitors(s *state.State, l *state.Limit, p *state.Policy, own state.QueueID, o *command.Offer) (tasks []*state.Task) {
 	competes := func(q *state.Queue, in *state.Lane) bool {
-		return (q.ID != own || !accepts(o, in)) && !q.Paused && isLanePolled(s, q, in) && permitsOfLane(s, q, in) != 0
+		return (q.ID != own || !accepts(o, q, in)) && !q.Paused && isLanePolled(s, q, in) && permitsOfLane(s, q, in) != 0
 	}
 	add := func(id types.TaskID) {
 		if t, _ := s.Tasks.Get(id); !s.ExecOf(t).Over(t) && !HasStaleLimits(s, t) {

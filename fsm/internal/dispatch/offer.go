@@ -83,7 +83,10 @@ func pick(s *state.State, q *state.Queue, o *command.Offer) (k state.ReadyKey, o
 	if !q.Shared && TypePermits(s, q.Limit).Free == 0 {
 		return state.ReadyKey{}, false, false
 	}
-	if k, ok = firstReady(s, q.ID, 0); ok && q.Shared {
+	if q.Owner == 0 || accepts(o, q, &state.Lane{}) {
+		k, ok = firstReady(s, q.ID, 0)
+	}
+	if ok && q.Shared {
 		s.Scratch.Offered = k.Task
 		t, _ := s.Tasks.Get(k.Task)
 		if TypePermits(s, LimitOf(s, t, q)).Free == 0 {
@@ -93,7 +96,7 @@ func pick(s *state.State, q *state.Queue, o *command.Offer) (k state.ReadyKey, o
 	}
 	turns := LanesTakeTurns(s, q)
 	for _, l := range q.Lanes {
-		if !accepts(o, &l) || l.Ready == l.Keyed && l.Offered == 0 || permitsOfLane(s, q, &l) == 0 {
+		if !accepts(o, q, &l) || l.Ready == l.Keyed && l.Offered == 0 || permitsOfLane(s, q, &l) == 0 {
 			continue
 		}
 		var x state.ReadyKey

@@ -89,7 +89,7 @@ func InternQueue(s *state.State, name command.Queue, limit string) *state.Queue 
 	}
 	s.NextQueue++
 	paused := s.DispatchPaused && !name.OnlyComputes()
-	q := MarkQueueUsed(s, s.Queues.Insert(&state.Queue{ID: s.NextQueue, Name: name, Limit: limit, Paused: paused, PausedWithAll: paused}))
+	q := MarkQueueUsed(s, s.Queues.Insert(&state.Queue{ID: s.NextQueue, Name: name, Limit: limit, Paused: paused, PausedWithAll: paused, Owner: ownerOfQueue(s, name)}))
 	s.QueueIDs[name] = q.ID
 	if buildName := name.BuildPrefix(); s.BuildCode.Has(buildName) {
 		return build.AssignQueue(s, q, buildName)
@@ -133,10 +133,10 @@ func recordCallerPoll(s *state.State, q *state.Queue, p command.Poll) {
 
 // isLanePolled reports whether a worker that may run the tasks of a lane has recently had a free slot.
 func isLanePolled(s *state.State, q *state.Queue, l *state.Lane) bool {
-	if l.Caller == 0 {
+	if q.ServedBy(l) == 0 {
 		return q.Polled != 0 && s.Now-q.Polled < PollLifetime
 	}
-	return slices.ContainsFunc(q.CallerPolls, func(p state.CallerPoll) bool { return p.Caller == l.ServedBy() && s.Now-p.At < PollLifetime })
+	return slices.ContainsFunc(q.CallerPolls, func(p state.CallerPoll) bool { return p.Caller == q.ServedBy(l) && s.Now-p.At < PollLifetime })
 }
 
 // PauseQueue stops the dispatch of tasks from a queue and from its versions in all builds.

@@ -23,9 +23,16 @@ func ReadyReport(s *state.State, q *state.Queue) command.QueueReady {
 	if k, ok := firstInQueue(s, q); ok && r.Ready > 0 {
 		r.First = k.Rank
 		if !startsWithRetry(s, k) {
-			r.Begun, _ = CountBegun(s, q, &command.Offer{Restricted: true, SkipsStalled: true})
+			r.Begun, _ = CountBegun(s, q, true)
 			r.Begun = min(r.Begun, r.Ready)
 		}
+	}
+	if q.Owner != 0 { // The scheduler then counts no task as open to all workers.
+		owned := command.CallerReady{Caller: q.Owner, Ready: r.Ready, First: r.First, Begun: r.Begun}
+		for _, c := range r.Callers {
+			owned.Ready -= c.Ready
+		}
+		r.Callers = append(r.Callers, owned)
 	}
 	return r
 }
@@ -43,7 +50,7 @@ func readyByCaller(s *state.State, q *state.Queue) (list []command.CallerReady) 
 		if l.IsOpenToAll() {
 			continue
 		}
-		r := command.CallerReady{Caller: l.ServedBy(), Stalled: l.Stalled}
+		r := command.CallerReady{Caller: q.ServedBy(&l), Stalled: l.Stalled}
 		if k, ok := FirstOfLane(s, q, l); ok && !q.Paused {
 			r.Ready, r.First = leasableInLane(s, q, &l), k.Rank
 			if !startsWithRetry(s, k) {
@@ -93,11 +100,11 @@ func leasableInLane(s *state.State, q *state.Queue, l *state.Lane) int {
 const maxBegunScan = 64
 
 // CountBegun counts the tasks at the front of a queue whose executions have begun. It also returns the earliest
-// scheduling time among those tasks and the next task of each lane. It ignores the lanes that o does not accept.
-func CountBegun(s *state.State, q *state.Queue, o *command.Offer) (begun int, oldest types.Millis) {
+// scheduling time among those tasks and the next task of each lane. With onlyOpen, it reads only the lanes that are open to all.
+func CountBegun(s *state.State, q *state.Queue, onlyOpen bool) (begun int, oldest types.Millis) {
 	oldest = s.Now
 	for _, l := range append([]state.Lane{{}}, q.Lanes...) {
-		if !accepts(o, &l) {
+		if onlyOpen && !l.IsOpenToAll() {
 			continue
 		}
 		n := 0

@@ -227,6 +227,7 @@ func (x *Explainer) Notes(e *state.Execution) {
 		x.unknownOutcomes(e)
 	}
 	x.cancellation(e)
+	x.missingCompensations(e)
 	l := e.Linked()
 	switch {
 	case l.FailureError != "":

@@ -33,18 +33,18 @@ func (x *Explainer) stallDetails(e *state.Execution, t *state.Task, m *Remedy) (
 	}
 	switch {
 	case function.IsOverdueWait(x.S, e, t):
-		return advice.Join(text, x.buildOfFix(e), overdueAdvice(e, m))
+		return advice.Join(text, x.buildOfFix(e, t), overdueAdvice(e, m))
 	case x.S.OptionsOfTask(e, t).Forward.Declined && m.Retry, function.HasDeclinedInput(x.S, e, t):
-		return advice.Join(text, x.buildOfFix(e), declinedAdvice(m))
+		return advice.Join(text, x.buildOfFix(e, t), declinedAdvice(m))
 	case function.AwaitsCorrection(x.S, t):
-		return advice.Join(text, x.buildOfFix(e), "It has had no effect, so the code may call it with other arguments. Deploy that code with a current SDK, and run ",
+		return advice.Join(text, x.buildOfFix(e, t), "It has had no effect, so the code may call it with other arguments. Deploy that code with a current SDK, and run ",
 			state.AdviseRetry(e.ID).If("the cause is fixed"), ".", m.offer("the recorded arguments are right", command.ResolveAgain))
 	case m.Retry:
-		return advice.Join(text, x.buildOfFix(e), x.retryAdvice(e, t, m), x.keyWarning(t), m.correctionAdvice())
+		return advice.Join(text, x.buildOfFix(e, t), x.retryAdvice(e, t, m), x.keyWarning(t), m.correctionAdvice())
 	case function.IsParkedRepeat(e, t):
 		return advice.Join(text, x.repeatAdvice(e, t, m))
 	}
-	return advice.Join(text, x.buildOfFix(e), "A retry skips it, because ", function.NeedsPerson(x.S, e, t), ". ", x.decisionAdvice(e, t, m), x.keyWarning(t), m.correctionAdvice())
+	return advice.Join(text, x.buildOfFix(e, t), "A retry skips it, because ", function.NeedsPerson(x.S, e, t), ". ", x.decisionAdvice(e, t, m), x.keyWarning(t), m.correctionAdvice())
 }
 
 // nearestDeadline names the deadlines that keep running during a stall: the time limit, and an earlier timeout of a wait.
@@ -90,9 +90,11 @@ func (m *Remedy) correctionAdvice() advice.Text {
 	return advice.Join(" A fix does not change its recorded arguments.", m.offer("they are wrong and it has had no effect", command.ResolveNotHappened))
 }
 
-// buildOfFix explains how fixed code reaches an execution that is pinned to a build. It is empty for any other.
-func (x *Explainer) buildOfFix(e *state.Execution) advice.Text {
-	switch {
+// buildOfFix explains how fixed code reaches a task that is pinned to a build. It is empty for any other.
+func (x *Explainer) buildOfFix(e *state.Execution, t *state.Task) advice.Text {
+	switch remote := x.remoteBuildAdvice(e, t); {
+	case remote.Words != "" && !function.AwaitsCorrection(x.S, t):
+		return remote
 	case deploy.FollowsPromotions(x.S, e):
 		return promotionAdvice(e)
 	case build.UsesPlainQueues(e.Build()):
@@ -111,6 +113,8 @@ func (x *Explainer) retryAdvice(e *state.Execution, t *state.Task, m *Remedy) ad
 	text := advice.Join("It continues by itself once the cause is fixed, or at once with ", retry, ".")
 	if t.IsParkedCall() {
 		text = advice.Join("Fix the cause, and run ", retry, ".")
+	} else if used, _ := build.OfRemoteRetry(x.S, e, t); used != "" {
+		text = advice.Join("If the cause is not in the code, it continues by itself once that is fixed.")
 	}
 	if t.IsParkedCall() && m.Key != "" && slices.Contains(m.Actions, command.ResolveResult) {
 		text = advice.Join(text, " A failed attempt may have had its effect, so ask the provider before you give up or cancel.", m.offer("the work is done", command.ResolveResult))

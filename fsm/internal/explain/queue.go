@@ -45,6 +45,7 @@ func (x *Explainer) ready(t *state.Task) {
 // addQueued adds a reason for a task that waits for a worker, with the caller of an own step.
 func (x *Explainer) addQueued(q *state.Queue, t *state.Task, r Reason) {
 	r.StalledRetry = dispatch.IsStalledRetry(x.S, t)
+	r.Owners = x.applicationAdvice(q, t)
 	if r.Caller = q.LaneCaller(t); r.Caller != 0 {
 		r.Function = x.S.PlanOf(x.S.ExecOf(t)).Name
 	}
@@ -144,9 +145,15 @@ func (x *Explainer) buildAdvice(q *state.Queue, t *state.Task) advice.Text {
 			version = p.Version
 		}
 		return advice.Join(" The execution waits because ", build.NotPromotedReason(s, p, version, build.ApplicationOf(q.Build)), ", or choose a build with ", move, ".")
+	case x.remoteBuildAdvice(e, t).Words != "":
+		text := x.remoteBuildAdvice(e, t)
+		text.Words = strings.TrimSuffix(text.Words, " ")
+		return advice.Join(" ", text, " Otherwise start the workers of that build.")
 	case q.Build != "":
 		return advice.Join(" Only build ", command.Quote(q.Build), " may run the task. Start a worker with PAWL_BUILD=", q.Build, ", or move the execution with ", move,
 			build.UncheckedMoveCaveat(s, e), ".")
+	case x.applicationAdvice(q, t).Words != "":
+		return x.applicationAdvice(q, t)
 	case !s.HasBuilds():
 	case (!e.IsCall(t) || !s.IsOwnStep(e, t)) && x.belongsToOtherProgram(q):
 		return advice.Join(" A program without a build declares this step, so start its workers. A build with an equally named step may have other code.")

@@ -35,6 +35,8 @@ type Reason struct {
 	// Caller and Function identify the function whose workers must run a queued own step.
 	Caller   command.CallerID
 	Function string
+	// Owners explains which workers may run a queued task, if a named application is involved.
+	Owners advice.Text
 	// StalledRetry means that the queued task may not use the last quarter of a worker's slots.
 	StalledRetry bool
 	// Remedy is set for a stall or an unknown outcome of a forward-only execution.
@@ -111,18 +113,19 @@ const (
 	WhyCompensating = "compensating"
 
 	// These are notes about an execution; it does not wait for them.
-	WhyUnreadMessages   = "unread_messages"   // it has messages that no task has read
-	WhyFailureWorkflow  = "failure_workflow"  // its failure workflow was started, or could not be
-	WhyCanceling        = "canceling"         // it is a function that was asked to stop
-	WhyKeptSignals      = "kept_signals"      // it has signals for WAIT steps that have not started
-	WhyUnknownOutcome   = "unknown_outcome"   // it has continued with new input while a call had an unknown outcome
-	WhyRemainingEffects = "remaining_effects" // it is forward-only, and has ended without success
-	WhyUnreadableSignal = "unreadable_signal" // it is forward-only, and its code could not read a signal
-	WhySuppliedResult   = "supplied_result"   // it has stalled after an operator's result, which can still be replaced
-	WhyEarlierError     = "earlier_error"     // a keyed call has received the error of an earlier execution
-	WhyBlockingStep     = "blocking_step"     // a completed step keeps a keyed call from replacing it
-	WhyPreventedCalls   = "prevented_calls"   // a final cancellation has kept calls from running
-	WhyCaughtCancel     = "caught_cancel"     // it is forward-only, and has continued after a cancellation
+	WhyUnreadMessages      = "unread_messages"      // it has messages that no task has read
+	WhyFailureWorkflow     = "failure_workflow"     // its failure workflow was started, or could not be
+	WhyCanceling           = "canceling"            // it is a function that was asked to stop
+	WhyKeptSignals         = "kept_signals"         // it has signals for WAIT steps that have not started
+	WhyUnknownOutcome      = "unknown_outcome"      // it has continued with new input while a call had an unknown outcome
+	WhyRemainingEffects    = "remaining_effects"    // it is forward-only, and has ended without success
+	WhyUnreadableSignal    = "unreadable_signal"    // it is forward-only, and its code could not read a signal
+	WhySuppliedResult      = "supplied_result"      // it has stalled after an operator's result, which can still be replaced
+	WhyEarlierError        = "earlier_error"        // a keyed call has received the error of an earlier execution
+	WhyBlockingStep        = "blocking_step"        // a completed step keeps a keyed call from replacing it
+	WhyPreventedCalls      = "prevented_calls"      // a final cancellation has kept calls from running
+	WhyMissingCompensation = "missing_compensation" // remote calls lack the compensations of their steps' owners
+	WhyCaughtCancel        = "caught_cancel"        // it is forward-only, and has continued after a cancellation
 )
 
 // The kinds of reasons for requests and callbacks.

@@ -52,7 +52,7 @@ func (x *Explainer) fateOfSignals(e *state.Execution, t *state.Task, u state.Unr
 	if u.Overdue { // The reason of the stall has the advice.
 		return text
 	}
-	return advice.Join(text, " ", x.buildOfFix(e), keptSignalAdvice(e))
+	return advice.Join(text, " ", x.buildOfFix(e, t), keptSignalAdvice(e))
 }
 
 func keptSignalAdvice(e *state.Execution) advice.Text {

@@ -226,10 +226,11 @@ func CountInScope(s *state.State, r *state.Run, t *state.Task, n int) {
 	l.Loops.Open = state.AddCount(l.Loops.Open, n)
 }
 
-// releaseBuilds runs at the end of a run. Once the flow has queued all retries, only compensations need retained builds.
+// releaseBuilds runs at the end of a run. Once the flow has queued all retries, only compensations and the retries of a
+// function need retained builds.
 func releaseBuilds(s *state.State, e *state.Execution) {
 	if len(e.Pin().Retained) > 0 && !s.HasCompensations(e) && (e.Status.Terminal() || MayRun(s, e) && !HasHeldRun(s, e)) {
-		build.ChangePin(s, e, func(p *state.BuildPin) { p.Retained = nil })
+		build.ChangePin(s, e, func(p *state.BuildPin) { p.Retained = build.BuildsOfRetries(s, e) })
 	}
 }
 

@@ -47,6 +47,7 @@ func recordCalls(s *state.State, r *state.Run, fn *state.Task, report *command.A
 		} else {
 			t = makeCall(s, r, c, after, fn, report)
 			r.E.Function.RetryBase = fn.Retry
+			receipts[i].Warning = noteMissingCompensation(s, r.E, t, c)
 		}
 		receipts[i].ID = t.Node.Fragment
 		if t.Local && t.Place == state.PlaceLeased && t.Holder == fn.Holder {

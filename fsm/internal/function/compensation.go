@@ -23,6 +23,7 @@ func registerCompensation(s *state.State, e *state.Execution, t *state.Task, c *
 		call.Key = flow.EffectKey(s, declaring)
 	}
 	matchOrphan(s, e, call)
+	clearMissingCompensation(s, e, c.Name)
 	flow.AddCallCompensation(s, e, t, call)
 }
 

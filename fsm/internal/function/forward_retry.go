@@ -3,6 +3,8 @@ package function
 import (
 	"iter"
 
+	"github.com/pawlhq/pawl/fsm/command"
+	"github.com/pawlhq/pawl/fsm/internal/dispatch"
 	"github.com/pawlhq/pawl/fsm/internal/flow"
 	"github.com/pawlhq/pawl/fsm/internal/state"
 	"github.com/pawlhq/pawl/fsm/types"
@@ -62,6 +64,9 @@ func ContinueStalled(s *state.State, e *state.Execution, i state.Item) (again bo
 			}
 		case (t.InRetryDelay() || s.Stalled.Has(t.ID)) && NeedsPerson(s, r.E, t) == "" && !s.MustInterrupt(r.E, t):
 			continueTask(s, r, t)
+		}
+		if t, _ = s.Tasks.Get(t.ID); i.Kind == ItemContinueStalled && t != nil && r.E.ForwardOnly() && s.Since(command.NamedApplications) {
+			dispatch.MoveRemoteRetry(s, r.E, t)
 		}
 	})
 	if flow.Leave(s, r); !done {

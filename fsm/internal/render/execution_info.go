@@ -81,6 +81,9 @@ type ExecutionInfo struct {
 	Revived types.Millis
 	// ChangedArguments lists the first calls whose result a replay has used for other arguments. It is read only.
 	ChangedArguments []string
+	// Application is the named application that the function belongs to, or "".
+	Application          string
+	MissingCompensations []state.MissingCompensation
 	// Uncertain describes the calls whose effects a person should check. Lists have only its counts.
 	Uncertain state.UncertainCalls
 	// Function is set for a durable function, and Canceling while a canceled execution is still running.
@@ -126,7 +129,10 @@ func ExecutionSummary(s *state.State, e *state.Execution) ExecutionInfo {
 		i.Policy, _ = e.Quota.Split()
 	}
 	if e.Function != nil {
-		i.ChangedArguments = e.Function.ChangedArguments
+		i.ChangedArguments, i.MissingCompensations = e.Function.ChangedArguments, s.MissingCompensations(e)
+		if e.Build() == "" || command.IsNoBuild(e.Build()) {
+			i.Application = s.RecordedApplication(e)
+		}
 	}
 	i.Uncertain = e.UncertainCalls()
 	i.Uncertain.Newest = nil

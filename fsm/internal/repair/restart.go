@@ -76,6 +76,7 @@ func beginAgain(s *state.State, e *state.Execution, mode state.RevivalMode) *sta
 	e.NextSeq, e.Jumped, e.Function = 1, 0, flow.NewFunctionState(s.PlanOf(e))
 	if before != nil && e.Function != nil { // The input may be unchanged.
 		e.Function.InputOrigins, e.Function.CurrentOrigins = before.InputOrigins, before.CurrentOrigins
+		e.Function.Application = before.Application
 	}
 	e.Open, e.OpenAll, e.PermBad = 0, 0, 0
 	restartSaga(e)

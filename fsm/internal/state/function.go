@@ -72,6 +72,9 @@ type FunctionState struct {
 	Secrets          []command.PinnedSecret
 	InputOrigins     []uint32 // hashes of field declarations; see build.RecordInputOrigins
 	CurrentOrigins   []uint32 // the InputOrigins that were deployed when the input was first stored; see build.isNewInput
+	// Application is the named application whose workers run the function, or 0. That application may have been deleted.
+	Application command.CallerID
+	Missing     *MissingCompensationList // nil if it would be empty
 }
 
 func (x *FunctionState) fields(f *store.Codec) {
@@ -113,6 +116,8 @@ func (x *FunctionState) fields(f *store.Codec) {
 	store.Optional(f, 200, &x.Forward, (*ForwardRound).fields)
 	store.Each(f, 300, &x.InputOrigins, store.Num)
 	store.Each(f, 301, &x.CurrentOrigins, store.Num)
+	store.Num(f, 310, &x.Application)
+	store.Optional(f, 311, &x.Missing, (*MissingCompensationList).fields)
 }
 
 // MessageOrder selects the winner among waits whose messages are already in the inbox. The numbers are stored.

@@ -38,6 +38,8 @@ type Queue struct {
 	Used           types.Millis // roughly when it was last polled or given a task; see dispatch.MarkQueueUsed
 	// ReturnedBy lists the workers that have returned a task with a poll timeout, oldest return first. It is never changed in place.
 	ReturnedBy []ReturningWorker
+	// Owner runs the tasks that have no caller. It is 0 unless a named application declares the queue's name.
+	Owner command.CallerID
 }
 
 // ReturningWorker is a worker that has returned an unstarted task to a queue.
@@ -84,6 +86,7 @@ func (q *Queue) Fields(f *store.Codec) {
 	store.Signed(f, 161, &q.UnrestrictedAt)
 	store.Signed(f, 320, &q.Used)
 	store.List(f, 330, &q.ReturnedBy, (*ReturningWorker).fields)
+	store.Num(f, 340, &q.Owner)
 }
 
 // detach gives a copy of a queue its own lanes.
@@ -162,20 +165,24 @@ type Lane struct {
 	// Keyed is the number of its ready tasks on waitlists, and Offered is the sum of Waitlist.Offered.
 	Keyed, Offered uint32
 	Clock          uint64 // the highest tag that was served
-	// Caller is set for own steps. FunctionQueue is the queue of the function that has added the newest one.
+	// Caller is the function of own steps. It is command.UnnamedCaller for the other tasks of Application.
+	// FunctionQueue is the queue of the function that has added the newest task.
 	Caller        command.CallerID
 	FunctionQueue QueueID
-	// Successor is set if the program of Caller was replaced. It is a function that the old and the new program both serve.
+	// Application is the named application of the tasks' executions, or 0.
+	Application command.CallerID
+	// Successor replaces Caller if it is set. It is an application, a pool, or a function that the replaced program of
+	// Caller and its newer code both serve.
 	Successor command.CallerID
 	// Stalled means that the tasks are retries of stalled calls.
 	Stalled bool
 }
 
-// IsOpenToAll reports whether every offer accepts the lane's tasks.
+// IsOpenToAll reports whether an offer accepts the lane's tasks whenever it accepts those of lane 0.
 func (l *Lane) IsOpenToAll() bool { return l.Caller == 0 && !l.Stalled }
 
-// ServedBy returns the function that a worker must serve to run the lane's tasks, or 0 if any worker may run them.
-func (l *Lane) ServedBy() command.CallerID { return cmp.Or(l.Successor, l.Caller) }
+// ServedBy returns the caller that a worker must serve to run the tasks of a lane, or 0 if any worker may run them.
+func (q *Queue) ServedBy(l *Lane) command.CallerID { return cmp.Or(l.Successor, l.Caller, q.Owner) }
 
 func (l *Lane) fields(f *store.Codec) {
 	store.Num(f, 1, &l.N)
@@ -188,6 +195,7 @@ func (l *Lane) fields(f *store.Codec) {
 	store.Num(f, 8, &l.FunctionQueue)
 	store.Num(f, 9, &l.Successor)
 	f.Flag(10, &l.Stalled)
+	store.Num(f, 11, &l.Application)
 }
 
 // Lane returns the lane with a number, which must exist.
@@ -210,12 +218,12 @@ func (q *Queue) HasLane(name string) bool {
 	return false
 }
 
-// LaneCaller returns Lane.ServedBy for the lane of a ready task.
+// LaneCaller returns ServedBy for the lane of a ready task.
 func (q *Queue) LaneCaller(t *Task) command.CallerID {
 	if t.Lane == 0 {
-		return 0
+		return q.Owner
 	}
-	return q.Lane(t.Lane).ServedBy()
+	return q.ServedBy(q.Lane(t.Lane))
 }
 
 // CallerPoll is the time of the latest command.Poll for one caller.

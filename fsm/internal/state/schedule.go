@@ -181,6 +181,8 @@ type DeclaredTrigger struct {
 	// rollback or a restarted worker may declare the trigger again.
 	Removed bool
 	Domain  string // of the worker that has declared it
+	// Undeclared means that the most recent worker of a named application lacked the trigger, which is still in effect.
+	Undeclared bool
 }
 
 // TriggerKey identifies a trigger that a function declares.
@@ -204,6 +206,7 @@ func triggerFields(f *store.Codec, k *TriggerKey, t *DeclaredTrigger) {
 	f.Flag(5, &t.Foreign)
 	f.Flag(6, &t.Removed)
 	store.Str(f, 160, &t.Domain)
+	f.Flag(161, &t.Undeclared)
 }
 
 // TriggerState compares the schedule or event handler of a trigger with its declaration.

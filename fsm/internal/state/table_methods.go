@@ -2068,6 +2068,137 @@ func (t *movedSubqueueTable) scan(r table.Range, k SubqueueKey, yield func(Subqu
 }
 
 // Len returns the number of rows.
+func (t *namedApplicationTable) Len() int { return table.Len(&t.Tree) }
+
+// Get returns the value of a key, and whether there is one.
+func (t *namedApplicationTable) Get(k command.CallerID) (string, bool) { return table.Get(&t.Tree, k) }
+
+// Has reports whether a key exists.
+func (t *namedApplicationTable) Has(k command.CallerID) bool { return table.Has(&t.Tree, k) }
+
+// Rank returns the number of keys before k.
+func (t *namedApplicationTable) Rank(k command.CallerID) int { return table.Rank(&t.Tree, k) }
+
+// Min returns the first row, and whether there is one.
+func (t *namedApplicationTable) Min() (command.CallerID, string, bool) { return table.Min(&t.Tree) }
+
+// Max returns the last row, and whether there is one.
+func (t *namedApplicationTable) Max() (command.CallerID, string, bool) { return table.Max(&t.Tree) }
+
+// All yields all rows in ascending order. The loop must not change the table.
+func (t *namedApplicationTable) All() iter.Seq2[command.CallerID, string] {
+	return func(yield func(command.CallerID, string) bool) { t.scan(table.RangeAll, *new(command.CallerID), yield) }
+}
+
+// From is like All, but starts at k.
+func (t *namedApplicationTable) From(k command.CallerID) iter.Seq2[command.CallerID, string] {
+	return func(yield func(command.CallerID, string) bool) { t.scan(table.RangeFrom, k, yield) }
+}
+
+// Backward is like All, in descending order.
+func (t *namedApplicationTable) Backward() iter.Seq2[command.CallerID, string] {
+	return func(yield func(command.CallerID, string) bool) {
+		t.scan(table.RangeBackward, *new(command.CallerID), yield)
+	}
+}
+
+// Before is like All for the keys before k, in descending order.
+func (t *namedApplicationTable) Before(k command.CallerID) iter.Seq2[command.CallerID, string] {
+	return func(yield func(command.CallerID, string) bool) { t.scan(table.RangeBefore, k, yield) }
+}
+
+//go:noinline
+func (t *namedApplicationTable) scan(r table.Range, k command.CallerID, yield func(command.CallerID, string) bool) {
+	table.Scan(&t.Tree, r, k, yield)
+}
+
+// Len returns the number of rows.
+func (t *declarerTable) Len() int { return table.Len(&t.Tree) }
+
+// Get returns the value of a key, and whether there is one.
+func (t *declarerTable) Get(k CodeName) (Declarers, bool) { return table.Get(&t.Tree, k) }
+
+// Has reports whether a key exists.
+func (t *declarerTable) Has(k CodeName) bool { return table.Has(&t.Tree, k) }
+
+// Rank returns the number of keys before k.
+func (t *declarerTable) Rank(k CodeName) int { return table.Rank(&t.Tree, k) }
+
+// Min returns the first row, and whether there is one.
+func (t *declarerTable) Min() (CodeName, Declarers, bool) { return table.Min(&t.Tree) }
+
+// Max returns the last row, and whether there is one.
+func (t *declarerTable) Max() (CodeName, Declarers, bool) { return table.Max(&t.Tree) }
+
+// All yields all rows in ascending order. The loop must not change the table.
+func (t *declarerTable) All() iter.Seq2[CodeName, Declarers] {
+	return func(yield func(CodeName, Declarers) bool) { t.scan(table.RangeAll, *new(CodeName), yield) }
+}
+
+// From is like All, but starts at k.
+func (t *declarerTable) From(k CodeName) iter.Seq2[CodeName, Declarers] {
+	return func(yield func(CodeName, Declarers) bool) { t.scan(table.RangeFrom, k, yield) }
+}
+
+// Backward is like All, in descending order.
+func (t *declarerTable) Backward() iter.Seq2[CodeName, Declarers] {
+	return func(yield func(CodeName, Declarers) bool) { t.scan(table.RangeBackward, *new(CodeName), yield) }
+}
+
+// Before is like All for the keys before k, in descending order.
+func (t *declarerTable) Before(k CodeName) iter.Seq2[CodeName, Declarers] {
+	return func(yield func(CodeName, Declarers) bool) { t.scan(table.RangeBefore, k, yield) }
+}
+
+//go:noinline
+func (t *declarerTable) scan(r table.Range, k CodeName, yield func(CodeName, Declarers) bool) {
+	table.Scan(&t.Tree, r, k, yield)
+}
+
+// Len returns the number of rows.
+func (t *stepRecordTable) Len() int { return table.Len(&t.Tree) }
+
+// Get returns the value of a key, and whether there is one.
+func (t *stepRecordTable) Get(k StepKey) (StepRecord, bool) { return table.Get(&t.Tree, k) }
+
+// Has reports whether a key exists.
+func (t *stepRecordTable) Has(k StepKey) bool { return table.Has(&t.Tree, k) }
+
+// Rank returns the number of keys before k.
+func (t *stepRecordTable) Rank(k StepKey) int { return table.Rank(&t.Tree, k) }
+
+// Min returns the first row, and whether there is one.
+func (t *stepRecordTable) Min() (StepKey, StepRecord, bool) { return table.Min(&t.Tree) }
+
+// Max returns the last row, and whether there is one.
+func (t *stepRecordTable) Max() (StepKey, StepRecord, bool) { return table.Max(&t.Tree) }
+
+// All yields all rows in ascending order. The loop must not change the table.
+func (t *stepRecordTable) All() iter.Seq2[StepKey, StepRecord] {
+	return func(yield func(StepKey, StepRecord) bool) { t.scan(table.RangeAll, *new(StepKey), yield) }
+}
+
+// From is like All, but starts at k.
+func (t *stepRecordTable) From(k StepKey) iter.Seq2[StepKey, StepRecord] {
+	return func(yield func(StepKey, StepRecord) bool) { t.scan(table.RangeFrom, k, yield) }
+}
+
+// Backward is like All, in descending order.
+func (t *stepRecordTable) Backward() iter.Seq2[StepKey, StepRecord] {
+	return func(yield func(StepKey, StepRecord) bool) { t.scan(table.RangeBackward, *new(StepKey), yield) }
+}
+
+// Before is like All for the keys before k, in descending order.
+func (t *stepRecordTable) Before(k StepKey) iter.Seq2[StepKey, StepRecord] {
+	return func(yield func(StepKey, StepRecord) bool) { t.scan(table.RangeBefore, k, yield) }
+}
+
+//go:noinline
+func (t *stepRecordTable) scan(r table.Range, k StepKey, yield func(StepKey, StepRecord) bool) {
+	table.Scan(&t.Tree, r, k, yield)
+}
+
+// Len returns the number of rows.
 func (t *namespaceTable) Len() int { return table.Len(&t.Tree) }
 
 // Get returns the value of a key, and whether there is one.

@@ -123,6 +123,15 @@ type (
 	movedSubqueueTable struct {
 		*store.Rows[SubqueueKey, SubqueuePlace]
 	}
+	namedApplicationTable struct {
+		*store.Rows[command.CallerID, string]
+	}
+	declarerTable struct {
+		*store.Rows[CodeName, Declarers]
+	}
+	stepRecordTable struct {
+		*store.Rows[StepKey, StepRecord]
+	}
 	namespaceTable struct {
 		*store.Rows[types.Namespace, NamespaceRow]
 	}

@@ -240,6 +240,10 @@ type buildTables struct {
 	BuildWork    buildWorkTable // the open executions that depend on each build
 
 	FieldHistories fieldHistoryTable
+
+	NamedApplications namedApplicationTable // the names, by command.ApplicationCaller
+	Declarers         declarerTable
+	StepRecords       stepRecordTable
 }
 
 func (t *buildTables) enterBuilds(set *store.Set) {
@@ -250,6 +254,9 @@ func (t *buildTables) enterBuilds(set *store.Set) {
 	store.AddRows(set, 106, &t.BuildWork.Rows, compareBuildWork, buildWorkFields)
 	store.AddRows(set, 107, &t.Programs.Rows, cmp.Compare, programFields)
 	store.AddRows(set, 108, &t.FieldHistories.Rows, comparePayloadSites, fieldHistoryFields)
+	store.AddRows(set, 109, &t.NamedApplications.Rows, cmp.Compare, namedApplicationFields)
+	store.AddRows(set, 112, &t.Declarers.Rows, compareCodeName, declarersFields)
+	store.AddRows(set, 113, &t.StepRecords.Rows, compareStepKeys, stepRecordFields)
 }
 
 // entityTables holds the tables of entities.

@@ -21,13 +21,16 @@ const maxRemovedTriggers = 100
 
 // TriggerPlan describes the effect of a command.SetTriggers.
 type TriggerPlan struct {
-	// Outdated means that the command would be ignored, because its version is not the highest or a build sets the triggers.
+	// Outdated means that the command would be ignored, because its version is not the highest, or because a
+	// build or another owner sets the triggers.
 	Outdated bool
 	// Kinds and Names identify the triggers that differ from the stored declarations.
 	Kinds command.TriggerKinds
 	Names []string
 	// Skipped lists the triggers that also differ, but that the command's domain may not change or add.
 	Skipped []string
+	// Withheld lists the new triggers that a named worker does not add, because it cannot remove one of the same kind.
+	Withheld []string
 
 	Changes []triggerChange
 }
@@ -50,9 +53,14 @@ type triggerChange struct {
 
 // PlanChanges compares the triggers of a command with the stored declarations, and returns the differences. It does not
 // change State.
-func PlanChanges(s *state.State, c *command.SetTriggers) (plan TriggerPlan) {
+func PlanChanges(s *state.State, c *command.SetTriggers) TriggerPlan { return planChanges(s, c, false) }
+
+// PlanPruning is PlanChanges for a registration of a whole named application, which may remove triggers.
+func PlanPruning(s *state.State, c *command.SetTriggers) TriggerPlan { return planChanges(s, c, true) }
+
+func planChanges(s *state.State, c *command.SetTriggers, prunes bool) (plan TriggerPlan) {
 	highest, ok := flow.LookupInDomains(s, c.Function, 0, []command.Domain{{Type: "*", Domain: c.Domain}})
-	plan.Outdated = !ok || highest.Version != c.Version || s.ManagingBuild(c.Function) != ""
+	plan.Outdated = !ok || highest.Version != c.Version || s.ManagingBuild(c.Function) != "" || c.Domain == "" && s.IsGuest(c.Function, c.Application)
 	plan.Changes = triggerRemovals(s, c.Function, c.Triggers, maxRemovedTriggers)
 	for _, t := range c.Triggers {
 		if change, needed := triggerUpdate(s, state.TriggerKey{Function: c.Function, Name: t.Name, Kind: t.Kind}, t.Source); needed {
@@ -60,6 +68,9 @@ func PlanChanges(s *state.State, c *command.SetTriggers) (plan TriggerPlan) {
 		}
 	}
 	restrictTriggers(s, &plan, c.Function, c.Domain)
+	if c.Application != "" && !prunes {
+		keepUndeclared(s, &plan, c)
+	}
 	for _, change := range plan.Changes {
 		plan.Kinds, plan.Names = plan.Kinds|change.key.Kind, append(plan.Names, change.key.Name)
 	}
@@ -70,7 +81,9 @@ func PlanChanges(s *state.State, c *command.SetTriggers) (plan TriggerPlan) {
 func triggerUpdate(s *state.State, k state.TriggerKey, source []byte) (change triggerChange, needed bool) {
 	old, known := s.Triggers.Get(k)
 	if known && !old.Removed && bytes.Equal(old.Source.Raw, source) {
-		return change, false
+		declared := old
+		declared.Undeclared = false
+		return triggerChange{key: k, row: &declared}, old.Undeclared
 	}
 	change = triggerChange{key: k, row: &state.DeclaredTrigger{Source: state.RawData(source)}}
 	if !known {
@@ -169,12 +182,38 @@ func restrictTriggers(s *state.State, plan *TriggerPlan, function, domain string
 	plan.Changes = slices.DeleteFunc(plan.Changes, func(c triggerChange) bool { return slices.Contains(plan.Skipped, c.key.Name) })
 }
 
+// keepUndeclared restricts the plan of a named worker. It marks the triggers that the plan would delete, and then adds no
+// trigger of the same kind, which may be the same one under a new name. A worker with a domain changes no trigger.
+func keepUndeclared(s *state.State, plan *TriggerPlan, c *command.SetTriggers) {
+	var kinds command.TriggerKinds
+	var changes []triggerChange
+	for _, change := range plan.Changes { // The removals come first.
+		old, known := s.Triggers.Get(change.key)
+		switch deletes := change.row == nil && change.document != nil; {
+		case c.Domain != "":
+			plan.Skipped = SortedUnion(plan.Skipped, []string{change.key.Name})
+		case deletes && old.Undeclared:
+			kinds |= change.key.Kind
+		case deletes:
+			kinds, old.Undeclared = kinds|change.key.Kind, true
+			changes = append(changes, triggerChange{key: change.key, row: &old})
+		case change.document != nil && (!known || old.Removed) && kinds&change.key.Kind != 0:
+			plan.Withheld = append(plan.Withheld, change.key.Name)
+		default:
+			changes = append(changes, change)
+		}
+	}
+	plan.Changes = changes
+}
+
 // TriggerInfo is the newest declaration of a trigger, with its state. Its source is read only.
 type TriggerInfo struct {
 	command.Trigger
 	State   state.TriggerState
 	Removed bool // the code no longer declares it
 	Foreign bool // a document with its name existed before the code declared it
+	// Undeclared is as in state.DeclaredTrigger.
+	Undeclared bool
 }
 
 // Declarations returns the stored trigger declarations of a function.
@@ -183,7 +222,7 @@ func Declarations(s *state.State, function string) (list []TriggerInfo) {
 		if k.Function != function {
 			break
 		}
-		list = append(list, TriggerInfo{command.Trigger{Name: k.Name, Kind: k.Kind, Source: t.Source.Raw}, s.TriggerState(k, t), t.Removed, t.Foreign})
+		list = append(list, TriggerInfo{command.Trigger{Name: k.Name, Kind: k.Kind, Source: t.Source.Raw}, s.TriggerState(k, t), t.Removed, t.Foreign, t.Undeclared})
 	}
 	return list
 }

@@ -53,6 +53,13 @@ func verifyBuilds(s *state.State) error {
 			return state.InvariantError("program of worker ", p.Worker, ": has a wrong key, or was seen before it was added")
 		}
 	}
+	for n, d := range s.Declarers.All() {
+		apps := slices.Concat(d.Private, d.Shared)
+		isUnknown := func(app string) bool { return !s.IsNamedApplication(app) }
+		if len(apps) == 0 || slices.ContainsFunc(apps, isUnknown) || d.Owner != "" && isUnknown(d.Owner) {
+			return state.InvariantError(n.Kind(), " ", n.Name, ": has no declarer, or refers to a missing application")
+		}
+	}
 	return verifyBuildQueues(s)
 }
 
@@ -64,6 +71,9 @@ func verifyBuildQueues(s *state.State) error {
 	for _, q := range s.Queues.All() {
 		if prefix := q.Name.BuildPrefix(); q.Build != prefix && (q.Build != "" || s.BuildCode.Has(prefix)) {
 			return state.InvariantError("queue ", string(q.Name), ": has the wrong build")
+		}
+		if q.Owner.IsApplication() && s.ApplicationName(q.Owner) == "" {
+			return state.InvariantError("queue ", string(q.Name), ": belongs to a missing application")
 		}
 		if q.Build != "" && paused[q.PlainName()] && !q.Paused {
 			return state.InvariantError("queue ", string(q.Name), ": ignores the pause of its plain name")

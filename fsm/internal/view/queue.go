@@ -60,7 +60,7 @@ func (v View) queue(q *state.Queue) QueueInfo {
 			i.RateSeconds = int(t.Parsed.RateWindow)
 		}
 	}
-	_, oldest := dispatch.CountBegun(StateOf(v), q, &command.Offer{})
+	_, oldest := dispatch.CountBegun(StateOf(v), q, false)
 	i.Oldest = StateOf(v).Now - oldest
 	return i
 }

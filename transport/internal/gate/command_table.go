@@ -38,7 +38,7 @@ func commandRequirement(body fsm.Body) (q *requirement, name string) {
 		return &registerFunction, def.FunctionQueue(c.Name, c.Version)
 	case *fsm.SetStepDefaults:
 		return &registerFunction, c.Name
-	case *fsm.RegisterBuild, *fsm.DeclareFields:
+	case *fsm.RegisterBuild, *fsm.DeclareFields, *fsm.RegisterApplication, *fsm.DeclareSteps:
 		return &registerFunction, "" // checkCommand checks the names
 	case *fsm.SetTriggers:
 		return triggerRequirement(c.MayChange), c.Function
@@ -68,7 +68,7 @@ func commandRequirement(body fsm.Body) (q *requirement, name string) {
 	case *fsm.PutDefinition, *fsm.DeleteDefinition, *fsm.PutTaskType, *fsm.DeleteTaskType, *fsm.PutSchema, *fsm.DeleteSchema,
 		*fsm.PutSchedule, *fsm.DeleteSchedule, *fsm.PutHandler, *fsm.DeleteHandler, *fsm.PutWebhook, *fsm.DeleteWebhook,
 		*fsm.PutIntegration, *fsm.DeleteIntegration, *fsm.PutListener, *fsm.DeleteListener, *fsm.ForgetNotices, *fsm.PutPolicy,
-		*fsm.DeletePolicy, *fsm.PromoteBuild, *fsm.DeleteBuild, *fsm.SetBuildWaker:
+		*fsm.DeletePolicy, *fsm.PromoteBuild, *fsm.DeleteBuild, *fsm.SetBuildWaker, *fsm.ChangeApplication:
 		return &writeDefinition, ""
 	case *fsm.PutSecret, *fsm.DeleteSecret, *fsm.PutVariable, *fsm.DeleteVariable:
 		return &writeSecret, ""
@@ -111,6 +111,16 @@ func (g *Gate) checkCommand(req *Request, rs *access.Rules, body fsm.Body) error
 	case *fsm.RegisterBuild:
 		if err := g.checkBuild(req, rs, c); err != nil {
 			return err
+		}
+	case *fsm.RegisterApplication:
+		if err := g.checkApplication(req, rs, c); err != nil {
+			return err
+		}
+	case *fsm.DeclareSteps:
+		for _, step := range c.Steps {
+			if err := g.evaluate(req, rs, &registerFunction, step.Name); err != nil {
+				return err
+			}
 		}
 	case *fsm.DeclareFields:
 		if err := g.checkPayloadFields(req, rs, c); err != nil {

@@ -108,6 +108,21 @@ func (g *Gate) checkBuild(req *Request, rs *access.Rules, c *fsm.RegisterBuild) 
 	return nil
 }
 
+// checkApplication refuses a registration unless the caller may work on each name. Pruning also deletes the names and
+// triggers of other workers.
+func (g *Gate) checkApplication(req *Request, rs *access.Rules, c *fsm.RegisterApplication) error {
+	if c.Prune {
+		return g.evaluate(req, rs, &writeDefinition, "")
+	}
+	functions, _ := DeclaredNames(&fsm.RegisterBuild{Functions: c.Functions})
+	for _, name := range slices.Concat(functions, c.Steps, c.Shared) {
+		if err := g.evaluate(req, rs, &registerFunction, name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // buildRefusalAdvice explains a refusal of a build. If the caller's patterns cover only the builds of other
 // applications, a wrong PAWL_BUILD is more likely than a missing pattern.
 func buildRefusalAdvice(rs *access.Rules, caller *access.Caller, build string) string {

@@ -78,10 +78,13 @@ type Worker struct {
 	Shared    []fsm.Queue
 }
 
-// MayRun reports whether the worker may run the own steps of a caller. Any worker may run the tasks of the caller 0.
+// MayRun reports whether the worker may run the tasks of a caller. Any worker may run the tasks of the caller 0.
 func (w *Worker) MayRun(caller fsm.CallerID) bool {
-	return caller == 0 || len(w.Functions) == 0 || slices.Contains(w.Functions, caller)
+	return caller == 0 || slices.Contains(w.Functions, caller) || !w.IsNamed() && caller.IsOpenToUnnamed(len(w.Functions) > 0)
 }
+
+// IsNamed reports whether the worker names its application, and is not pinned.
+func (w *Worker) IsNamed() bool { return fsm.ApplicationAmong(w.Functions) != 0 }
 
 // Events is a cursor over the entries that this node applies.
 type Events interface {

@@ -28,7 +28,7 @@ func (b *builds) List(ctx context.Context, req *apiv1.ListBuildsRequest) (*apiv1
 		return nil, err
 	}
 	res, all := &apiv1.ListBuildsResponse{Position: wire.Position(v).String()}, v.Builds(req.Application)
-	if len(all) == 0 {
+	if res.Applications = b.listApplications(ctx, v, req.Application); len(all) == 0 {
 		return res, nil
 	}
 	slices.SortStableFunc(all, func(x, y fsm.BuildInfo) int {
@@ -67,6 +67,9 @@ func (b *builds) Get(ctx context.Context, req *apiv1.GetBuildRequest) (*apiv1.Ge
 
 // Delete deletes a build.
 func (b *builds) Delete(ctx context.Context, req *apiv1.DeleteBuildRequest) (*apiv1.DeleteBuildResponse, error) {
+	if fsm.IsApplicationName(req.Name) {
+		return b.deleteApplication(ctx, req)
+	}
 	if err := b.checkDeletion(ctx, req.Name); err != nil {
 		return nil, err
 	}

@@ -21,6 +21,9 @@ const (
 
 // Promote changes a build's share of new executions.
 func (b *builds) Promote(ctx context.Context, req *apiv1.PromoteBuildRequest) (*apiv1.PromoteBuildResponse, error) {
+	if fsm.IsApplicationName(req.Name) {
+		return b.changeOwners(ctx, req)
+	}
 	c := &fsm.PromoteBuild{Build: req.Name, Percent: fullShare, Take: req.Take, Release: req.Release}
 	if req.Percent != nil {
 		if *req.Percent < 0 || *req.Percent > fullShare {

@@ -35,6 +35,9 @@ func (b *builds) Register(ctx context.Context, req *apiv1.RegisterBuildRequest) 
 	if unchecked = append(unchecked, more...); err != nil {
 		return nil, err
 	}
+	if err := declareSteps(ctx, b.node, c.Build, req.Steps); err != nil {
+		return nil, err
+	}
 	info, rej := v.Build(c.Build)
 	if rej != nil {
 		return nil, wire.ReadError(rej)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -116,9 +117,12 @@ func explainWorkers(ctx context.Context, n *node.Node, v fsm.View, reasons []fsm
 			continue
 		}
 		switch text := cmp.Or(describeSilentWorker(all, r.Queue, r.Caller), describeBlockedWorker(all, r), describeMissingProgram(all, r), describeFullWorkers(all, loads, r)); {
-		case text == "":
+		case text == "", r.Owners.Words != "" && r.Kind == fsm.WhyBehind && strings.Contains(r.Text, r.Owners.Words):
 		case r.Kind == fsm.WhyNoWorker:
 			r.Text, r.Advice = text, nil
+			if text == describeMissingProgram(all, r) {
+				r.Advice = r.Owners.Commands
+			}
 		default:
 			r.Text += " " + text
 		}
@@ -194,6 +198,9 @@ func describeMissingProgram(all []node.Worker, r *fsm.Reason) string {
 	}
 	if other == "" {
 		return ""
+	}
+	if r.Owners.Words != "" {
+		return fmt.Sprintf("Worker %q serves %q, but belongs to another program.%s", other, r.Queue, r.Owners.Words)
 	}
 	return fmt.Sprintf("No worker serves both step %q and its caller, function %q. Worker %q serves other functions, so its step may be different code. "+
 		"Start the caller's program. If the step has moved to another program, serve it in the caller's program again until this task has finished.",

@@ -26,6 +26,7 @@ func (f *functions) Register(ctx context.Context, req *apiv1.RegisterFunctionReq
 	if register.Domain, err = f.commandDomain(ctx, req.Domain); err != nil {
 		return nil, wire.ChangeError(err)
 	}
+	register.Application = req.Application
 	register.Alone = f.registersAlone(ctx, register)
 	out, err := f.node.Change(ctx, "", register)
 	if err != nil {
@@ -39,7 +40,11 @@ func (f *functions) Register(ctx context.Context, req *apiv1.RegisterFunctionReq
 	if supported {
 		res.Protocol = fsm.FunctionProtocol
 	}
-	if req.Protocol != 0 { // A client that only starts the function may have any code.
+	isGuest, err := f.reportOwner(ctx, register, res)
+	if err != nil {
+		return nil, err
+	}
+	if req.Protocol != 0 && !isGuest { // A client that only starts the function may have any code.
 		if _, err := declarePayloads(ctx, f.node, &fsm.DeclareFields{Domain: register.Domain, Payloads: functionPayloads(req)}); err != nil {
 			return nil, err
 		}
@@ -48,10 +53,28 @@ func (f *functions) Register(ctx context.Context, req *apiv1.RegisterFunctionReq
 		return nil, err
 	}
 	if err = f.reportSkipped(ctx, register, res); err == nil && triggers != nil {
-		triggers.Domain = register.Domain
+		triggers.Domain, triggers.Application = register.Domain, register.Application
 		err = f.setTriggers(ctx, triggers, res)
 	}
 	return res, err
+}
+
+// reportOwner reports whether a worker has registered a function of another owner, and warns an unnamed worker about
+// that. Errors are ready for the client.
+func (f *functions) reportOwner(ctx context.Context, c *fsm.RegisterFunction, res *apiv1.RegisterFunctionResponse) (isGuest bool, err error) {
+	if c.Protocol == 0 || c.Domain != "" {
+		return false, nil
+	}
+	v, err := f.node.ViewAt(ctx, "position", res.Position)
+	if err != nil || !v.IsGuest(c.Name, c.Application) {
+		return false, err
+	}
+	if d, _ := v.Declarers(fsm.CodeName{Name: c.Name}); c.Application == "" {
+		res.Settings = append(res.Settings, &apiv1.Declaration{Name: c.Name, State: apiv1.Declaration_OUTDATED, Warning: fmt.Sprintf(
+			"function %q belongs to application %q, so a worker without a name gets none of its work; set PAWL_BUILD=%[2]s if this is that application, "+
+				"or run `pawl build delete %[2]s` if it no longer has that name", c.Name, d.Owner)})
+	}
+	return true, nil
 }
 
 // registerCommands validates a registration. The second command is nil if the request has no list of triggers.
@@ -97,6 +120,7 @@ var optionalFeatures = map[string]fsm.Version{
 	"cancel_once":            fsm.Version20,
 	"cancel_final":           fsm.Version20,
 	"stall_exits":            fsm.Version20,
+	"applications":           fsm.NamedApplications,
 	"keep_keys":              fsm.Version20,
 }
 

@@ -47,6 +47,11 @@ func (f *functions) RegisterSteps(ctx context.Context, req *apiv1.RegisterStepsR
 			d.Warning = totalTimeoutWarning(req.Steps[i])
 		}
 	}
+	if req.Domain == "" {
+		if err := declareSteps(ctx, f.node, req.Application, req.Steps); err != nil {
+			return nil, err
+		}
+	}
 	declare := &fsm.DeclareFields{Domain: domain, Program: fsm.TruncateTo(req.Program, fsm.MaxName), Payloads: stepPayloads(req.Steps)}
 	unchecked, err := declarePayloads(ctx, f.node, declare)
 	for _, d := range res.Declarations {
@@ -55,6 +60,26 @@ func (f *functions) RegisterSteps(ctx context.Context, req *apiv1.RegisterStepsR
 		}
 	}
 	return res, err
+}
+
+// declareSteps records the compensations of steps if they have changed. A worker can run without that, so it omits the
+// steps that the caller may not register. Errors are ready for the client.
+func declareSteps(ctx context.Context, n *node.Node, declarer string, steps []*apiv1.StepDefaults) error {
+	c := &fsm.DeclareSteps{Declarer: declarer}
+	for _, step := range steps {
+		if step.Compensation != nil && n.Gate.MayDeclare(ctx, "", &fsm.PayloadFields{Name: step.Name}) {
+			c.Steps = append(c.Steps, fsm.StepFacts{Name: step.Name, Compensation: *step.Compensation, AlsoRemote: step.AlsoRemote})
+		}
+	}
+	if len(c.Steps) == 0 {
+		return nil
+	}
+	v, err := n.View(ctx, nil)
+	if err != nil || v.Version() < fsm.NamedApplications || !v.ChangesSteps(c) {
+		return err
+	}
+	_, err = n.Change(ctx, "", c)
+	return err
 }
 
 // stepCommands validates the options of steps.

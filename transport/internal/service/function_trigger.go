@@ -13,6 +13,7 @@ import (
 	"github.com/pawlhq/pawl/transport/internal/gate"
 	"github.com/pawlhq/pawl/transport/internal/node"
 	"github.com/pawlhq/pawl/transport/internal/wire"
+	"github.com/pawlhq/pawl/transport/internal/worker"
 	"github.com/pawlhq/pawl/transport/rawjson"
 )
 
@@ -124,6 +125,8 @@ func (f *functions) setTriggers(ctx context.Context, c *fsm.SetTriggers, res *ap
 	state, reason := apiv1.Declaration_OUTDATED, "only the highest version of the function sets its triggers"
 	if build := v.ManagingBuild(c.Function); build != "" {
 		reason = "build " + build + " is current, and this worker has no build; set PAWL_BUILD"
+	} else if c.Domain == "" && v.IsGuest(c.Function, c.Application) {
+		reason = "the function has another owner"
 	}
 	if c.MayChange = plan.Kinds; plan.Kinds != 0 && !plan.Outdated {
 		switch out, err := f.node.Propose(ctx, node.ByConnect, gate.Proposal{Body: c}); {
@@ -146,11 +149,15 @@ func (f *functions) setTriggers(ctx context.Context, c *fsm.SetTriggers, res *ap
 		warning := fmt.Sprintf("trigger %s.%s differs from this code, and was not updated: %s", c.Function, name, why)
 		res.Triggers = append(res.Triggers, &apiv1.Declaration{Name: name, State: state, Warning: warning})
 	}
+	for _, name := range plan.Withheld {
+		res.Triggers = append(res.Triggers, &apiv1.Declaration{Name: name, State: apiv1.Declaration_SKIPPED, Warning: fmt.Sprintf(
+			"trigger %s.%s was not added, because the function still has a trigger that this code lacks, and both could start the same work; %s", c.Function, name, worker.PruneAdvice)})
+	}
 	for _, name := range plan.Skipped {
 		res.Triggers = append(res.Triggers, skippedDeclaration(name, "trigger "+c.Function+"."+name, c.Domain))
 	}
 	for _, t := range v.Triggers(c.Function) {
-		if gone := t.Removed && t.State == fsm.TriggerDeleted; !gone && !slices.Contains(plan.Names, t.Name) && !slices.Contains(plan.Skipped, t.Name) {
+		if gone := t.Removed && t.State == fsm.TriggerDeleted; !gone && !slices.Contains(slices.Concat(plan.Names, plan.Skipped, plan.Withheld), t.Name) {
 			res.Triggers = append(res.Triggers, &apiv1.Declaration{Name: t.Name, State: apiv1.Declaration_State(t.State), Warning: triggerWarning(c.Function, t)})
 		}
 	}
@@ -170,6 +177,8 @@ func (f *functions) cronDenial(ctx context.Context, function string) string {
 func triggerWarning(function string, t fsm.TriggerInfo) string {
 	name, change := function+"."+t.Name, strings.ToLower(apiv1.Declaration_State(t.State).String())
 	switch nameTaken := t.Foreign && t.State == fsm.TriggerEdited; {
+	case t.State == fsm.TriggerActive && t.Undeclared:
+		return fmt.Sprintf("trigger %s is not in this code, but still starts the function, because a worker removes no trigger; %s", name, worker.PruneAdvice)
 	case t.State == fsm.TriggerActive, nameTaken && t.Removed:
 		return ""
 	case nameTaken:

@@ -143,6 +143,8 @@ func Execution(x *fsm.ExecutionInfo) *apiv1.Execution {
 		Entity:               x.Entity,
 		EntityKey:            ValidText(x.EntityKey),
 		Build:                x.Build,
+		Application:          x.Application,
+		MissingCompensations: missingCompensations(x.MissingCompensations),
 		Stalled:              x.Stalled,
 		CaughtCancellations:  int32(x.CaughtCancellations),
 		StalledAt:            ValidText(x.StalledAt),

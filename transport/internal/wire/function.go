@@ -101,7 +101,7 @@ func commandCall(x *apiv1.NewCall) (c fsm.Call, err error) {
 func AdvanceResult(exec fsm.ExecID, a *fsm.Advanced) *apiv1.AdvanceResult {
 	m := &apiv1.AdvanceResult{Entries: a.Entries, Released: a.Released}
 	for _, r := range a.Receipts {
-		receipt := &apiv1.CallReceipt{Id: r.ID}
+		receipt := &apiv1.CallReceipt{Id: r.ID, Warning: ValidText(r.Warning)}
 		if r.Lease != 0 {
 			receipt.TaskId = fsm.TaskID{Exec: exec, Serial: r.ID}.String()
 			receipt.Lease, receipt.ResponseMillis, receipt.IdempotencyKey = uint64(r.Lease), int64(r.ResponseMillis), r.Key
@@ -193,4 +193,11 @@ func UsableFields(declaration string, limit int) string {
 		return ""
 	}
 	return declaration
+}
+
+func missingCompensations(calls []fsm.MissingCompensation) (list []*apiv1.MissingCompensation) {
+	for _, m := range calls {
+		list = append(list, &apiv1.MissingCompensation{Ref: ValidText(m.Ref), Step: ValidText(m.Step), Compensation: ValidText(m.Compensation)})
+	}
+	return list
 }

@@ -40,6 +40,7 @@ func (w *Service) List(ctx context.Context, req *apiv1.ListWorkersRequest) (*api
 		if name := wire.ValidText(x.Name); m == nil || m.Name != name {
 			m = &apiv1.Worker{Name: name, Node: x.Node, Polls: x.Polls, Leased: leases[x.Name], Seen: timestamppb.New(now.Add(-x.Silent))}
 			m.BusiestStep, m.BusiestStepSlots = wire.ValidText(loads[x.Name].Step), int32(loads[x.Name].Tasks)
+			m.Application = v.ApplicationAmong(x.Functions)
 			resp.Workers = append(resp.Workers, m)
 		}
 		for _, q := range x.Queues {
@@ -56,6 +57,7 @@ func (w *Service) List(ctx context.Context, req *apiv1.ListWorkersRequest) (*api
 	}
 	if req.GetClashes() {
 		resp.Clashes, resp.Conflicts = stepClashes(v, all), nameConflicts(v, all)
+		resp.Advice = serviceAdvice(v, all, len(unreached) == 0, fsm.Millis(w.node.Gate.Now()))
 	}
 	return resp, nil
 }

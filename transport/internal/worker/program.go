@@ -19,7 +19,7 @@ import (
 // functionLookupTime limits how long a cluster without a leader can delay a worker's connection.
 const functionLookupTime = time.Second
 
-// ServedFunctions returns the value of fsm.SlotSpec.Functions. A worker without functions may run the steps of all
+// ServedFunctions returns the callers of a worker's functions. A worker without functions may run the steps of all
 // programs, so only a linearizable read can establish that a queue such as charge.v2 belongs to a step.
 func ServedFunctions(ctx context.Context, n *node.Node, h *apiv1.Hello) []fsm.CallerID {
 	var queues []fsm.Queue
@@ -42,6 +42,29 @@ func ServedFunctions(ctx context.Context, n *node.Node, h *apiv1.Hello) []fsm.Ca
 		}
 	}
 	return callers
+}
+
+// servedCallers returns the value of fsm.SlotSpec.Functions. A named worker lists its functions only in a domain, whose
+// queues have no owner. In a plain queue, those callers stand for the own steps of unnamed programs.
+func servedCallers(ctx context.Context, n *node.Node, h *apiv1.Hello, functions []fsm.CallerID) ([]fsm.CallerID, error) {
+	if h.Application == "" {
+		return functions, nil
+	}
+	if rej := fsm.CheckApplicationName("hello.application", h.Application); rej != nil {
+		return nil, rej
+	}
+	if err := n.Gate.CheckVersion(ctx, &fsm.RegisterApplication{}); err != nil {
+		return nil, err
+	}
+	callers := []fsm.CallerID{fsm.ApplicationCaller(h.Application)}
+	if !slices.ContainsFunc(h.Queues, func(queue string) bool { return !strings.Contains(queue, ":") }) {
+		callers = append(callers, functions...)
+	}
+	for _, step := range h.SharedSteps {
+		callers = append(callers, fsm.PoolCaller(step))
+	}
+	slices.Sort(callers)
+	return slices.Compact(callers), nil
 }
 
 // ownSteps returns the names that a stream serves in any domain and does not share.
@@ -89,7 +112,7 @@ const maxClashes = 256
 func stepClashes(v fsm.View, all []node.Worker) (clashes []*apiv1.StepClash) {
 	byQueue := map[fsm.Queue][]*node.Worker{}
 	for i, w := range all {
-		if !w.Polls || w.Silent <= PollerShown {
+		if (!w.Polls || w.Silent <= PollerShown) && !w.IsNamed() {
 			for _, q := range w.Queues {
 				byQueue[q] = append(byQueue[q], &all[i])
 			}

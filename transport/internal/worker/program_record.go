@@ -48,7 +48,7 @@ func programOf(h *apiv1.Hello, hasFunctions bool, isBuild func(domain string) bo
 	if prefix != "" && isBuild(strings.TrimSuffix(prefix, ":")) {
 		return nil
 	}
-	p := &fsm.Program{InDomain: prefix != "", Worker: wire.ValidText(h.Worker)}
+	p := &fsm.Program{InDomain: prefix != "", Worker: wire.ValidText(h.Worker), Application: h.Application}
 	for _, queue := range slices.Compact(slices.Sorted(slices.Values(queues))) {
 		switch name, ok := strings.CutPrefix(queue, prefix); {
 		case !ok || strings.Contains(name, ":"):

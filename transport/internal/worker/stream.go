@@ -101,7 +101,11 @@ func (w *Service) Work(ctx context.Context, conn *workConn) error {
 	if err != nil {
 		return wire.ChangeError(err)
 	}
-	spec.Functions, spec.Shared = ServedFunctions(ctx, w.node, first.Hello), sharedQueues(first.Hello)
+	functions := ServedFunctions(ctx, w.node, first.Hello)
+	if spec.Functions, err = servedCallers(ctx, w.node, first.Hello, functions); err != nil {
+		return wire.ChangeError(err)
+	}
+	spec.Shared = sharedQueues(first.Hello)
 	spec.Busy = busySlots(ctx, w.node, first.Hello)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -113,7 +117,7 @@ func (w *Service) Work(ctx context.Context, conn *workConn) error {
 		return wire.ChangeError(w.node.LogInternal(err))
 	}
 	ws.credit.Store(int64(spec.Credit))
-	ws.program = newProgramRecorder(ctx, w.node, first.Hello, len(spec.Functions) > 0)
+	ws.program = newProgramRecorder(ctx, w.node, first.Hello, len(functions) > 0)
 	ws.program.check(time.Now())
 	var stopFeed func()
 	ws.feed, stopFeed = w.node.Waiters.Journals.Open(ctx, spec, ws.box.Wake)

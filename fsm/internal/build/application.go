@@ -1,0 +1,61 @@
+package build
+
+import (
+	"github.com/pawlhq/pawl/fsm/command"
+	"github.com/pawlhq/pawl/fsm/internal/state"
+)
+
+// FindApplication rejects a name that no named application has.
+func FindApplication(s *state.State, name string) *command.Rejection {
+	if s.IsNamedApplication(name) {
+		return nil
+	}
+	return command.BadField("build", command.Quote(command.Truncate(name)), " must have the form APPLICATION/ID, as in shop/4f2a, or be a named application").
+		Advise("; ", state.AdviseBuildList(), " shows both")
+}
+
+// inheritApplication gives a new function the named application of the execution that starts it, if that declares it.
+// A method runs in the owner of its entity type.
+func inheritApplication(s *state.State, c *state.Change) {
+	if !s.HasNamedApplications() || c.E.Function == nil || c.Start.Compiled.Entity != "" || alwaysHasDomain(s, c.E) {
+		return
+	}
+	from := c.Start.Caller
+	if from == nil {
+		from, _ = s.Executions.Get(c.E.Parent.Exec)
+	}
+	if from == nil {
+		return
+	}
+	if app := s.ApplicationOf(from); s.DeclarersOf(state.CodeName{Name: c.Start.Compiled.Name}).Has(app) {
+		c.E.Function.Application = command.ApplicationCaller(app)
+	}
+}
+
+// isInOtherApplication reports whether e belongs to a named application other than app, so that the builds of app do not
+// receive it.
+func isInOtherApplication(s *state.State, e *state.Execution, app string) bool {
+	own := s.RecordedApplication(e)
+	return own != "" && own != app
+}
+
+// checkMoveToApplication is CheckMove for a named application.
+func checkMoveToApplication(s *state.State, c *state.Change) *command.Rejection {
+	e, name := c.E, s.PlanOf(c.E).Name
+	switch rej := FindApplication(s, c.Build); {
+	case rej != nil:
+		return rej
+	case e.Function == nil:
+		return RefuseMove(e, "it is not a function, so its tasks go to the owners of their names")
+	case !UsesPlainQueues(e.Build()):
+		return RefuseMove(e, "it is pinned to build ", e.Build(), ", so it can move only to another build")
+	case !s.DeclarersOf(state.CodeName{Name: name}).Has(c.Build) && !(e.ForwardOnly() && e.Compensating()):
+		return RefuseMove(e, "application ", c.Build, " does not declare function ", command.Quote(name))
+	}
+	for _, step := range OwnSteps(s, e) {
+		if !s.DeclarersOf(state.CodeName{Name: step, Step: true}).Has(c.Build) {
+			return RefuseMove(e, "application ", c.Build, " does not declare ", command.Quote(step), ", which is an open step or a pending compensation")
+		}
+	}
+	return nil
+}
