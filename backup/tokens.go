@@ -1,12 +1,28 @@
 package backup
 
-import "github.com/pawlhq/pawl/fsm"
+import (
+	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/access"
+)
 
 // AccountTokens returns the number of account tokens in the backup. A restore keeps them unless
 // RevokeTokens is set, so a token that was revoked after the backup becomes valid again.
 func (b *Backup) AccountTokens() int {
 	ofAccounts, _ := b.countTokens()
 	return ofAccounts
+}
+
+// ExternalGrants returns the number of bindings of users, groups and client certificates in all namespaces. RevokeTokens
+// does not affect these subjects, so a role that was removed after the backup applies to them again.
+func (b *Backup) ExternalGrants() (n int) {
+	for _, rules := range b.state.View().AccessRules().EachNamespace() {
+		for _, binding := range rules.Bindings {
+			if binding.Subject.Kind() != access.KindAccount {
+				n++
+			}
+		}
+	}
+	return n
 }
 
 // revocation returns the command that deletes the logins of a restored cluster, and with RevokeTokens
@@ -20,9 +36,8 @@ func (b *Backup) revocation() []*fsm.Command {
 
 // countTokens counts the tokens of all namespaces. The second result includes logins.
 func (b *Backup) countTokens() (ofAccounts, all int) {
-	rules := b.state.View().AccessRules()
-	for v := range b.state.View().EachNamespace() {
-		for _, t := range rules.In(v.Namespace()).Tokens {
+	for _, rules := range b.state.View().AccessRules().EachNamespace() {
+		for _, t := range rules.Tokens {
 			if all++; !t.IsLogin() {
 				ofAccounts++
 			}

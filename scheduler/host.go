@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/access"
 )
 
 // host keeps this node's own slots and the leases its workers hold. Its lock may be
@@ -58,6 +59,7 @@ type stream struct {
 
 	functions []fsm.CallerID // see fsm.SlotSpec
 	shared    []fsm.Queue
+	unaware   *access.Caller // see fsm.SlotSpec.NamespaceUnaware
 
 	told    bool // the leader of this term knows it
 	unsent  []uint64
@@ -156,7 +158,7 @@ func (h *host) park(ctx context.Context, sp fsm.SlotSpec) (*stream, error) {
 		id: h.lastStream, worker: sp.Worker, owner: sp.Owner, number: sp.Number, queues: append([]fsm.Queue(nil), sp.Queues...), once: sp.Once,
 		slots: sp.Credit + sp.Busy, lease: sp.Lease, functions: sp.Functions, shared: sp.Shared, open: map[uint64]struct{}{}, leases: map[fsm.TaskID]*holding{},
 	}
-	st.group, st.offered = st.id, st.queues
+	st.group, st.offered, st.unaware = st.id, st.queues, sp.NamespaceUnaware
 	if sp.Once {
 		st.sink = make(chan fsm.Leased, sp.Credit)
 	} else {

@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/access"
 )
 
 const (
@@ -38,6 +40,8 @@ type Worker struct {
 	// Functions and Shared are as in fsm.SlotSpec.
 	Functions []fsm.CallerID
 	Shared    []fsm.Queue
+	// NamespaceUnaware is as in fsm.SlotSpec.
+	NamespaceUnaware *access.Caller `json:",omitempty"`
 }
 
 type pollerKey struct {
@@ -47,8 +51,9 @@ type pollerKey struct {
 
 // poller records the past polls of one worker for one queue.
 type poller struct {
-	seen   time.Time
-	handed speed
+	seen    time.Time
+	handed  speed
+	unaware *access.Caller // of the last poll
 }
 
 // Workers returns the workers that request tasks from this node, unordered. It omits the built-in workers.
@@ -80,6 +85,7 @@ func (h *host) workers(now time.Time) map[string]*Worker {
 		n, _ := fsm.Unscope(k.queue)
 		w := named(n, k.worker)
 		w.Queues, w.Rate, w.Silent = append(w.Queues, k.queue), w.Rate+p.handed.rate(now), min(w.Silent, pollerKept, max(0, now.Sub(p.seen)))
+		w.NamespaceUnaware = cmp.Or(w.NamespaceUnaware, p.unaware)
 	}
 	for _, st := range h.streams {
 		w := named(st.namespace(), st.worker)
@@ -89,6 +95,7 @@ func (h *host) workers(now time.Time) map[string]*Worker {
 		}
 		w.Queues, w.Silent = append(w.Queues, st.queues...), min(w.Silent, silent)
 		w.Functions, w.Shared = append(w.Functions, st.functions...), append(w.Shared, st.shared...)
+		w.NamespaceUnaware = cmp.Or(w.NamespaceUnaware, st.unaware)
 		if c := st.condition; len(c.blocked) > 0 {
 			w.Blocked, w.BlockedQueues = max(w.Blocked, now.Sub(c.since), time.Millisecond), append(w.BlockedQueues, c.blocked...)
 		}
@@ -118,7 +125,7 @@ func (h *host) seeLocked(st *stream) (handed *speed) {
 				h.pollers[pollerKey{strings.Clone(st.worker), fsm.Queue(strings.Clone(string(q)))}] = p
 			}
 		}
-		p.seen, handed = now, &p.handed
+		p.seen, p.unaware, handed = now, st.unaware, &p.handed
 	}
 	return handed
 }

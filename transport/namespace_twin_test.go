@@ -2,15 +2,18 @@ package transport_test
 
 import (
 	"net/http"
+	"net/http/cookiejar"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/pawlhq/pawl/builtin/servertest"
 	"github.com/pawlhq/pawl/fsm/access"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/transport/internal/gate"
+	"github.com/pawlhq/pawl/transport/oidc"
 )
 
 // TestTwinNamespacesShareNothing calls every operation in one namespace with the ids of another whose names are identical.
@@ -71,6 +74,37 @@ func TestTwinNamespacesShareNothing(t *testing.T) {
 		x.await("callback-"+x.marker, "FunctionService/Calls", `{"executionId":%q}`, x.function.execution)
 	}
 	twins.checkDeliveries()
+
+	// These people have no role in the default namespace. Dave is in more groups than a login can store.
+	c.root("").put("ProviderService/Put", "name: sso\nissuer: %s\nclient_id: pawl\nclient_secret: %s", servertest.OIDC(t), servertest.OIDCClientSecret)
+	red.signIn("group:sso/payments", "dave")
+	blue.signIn("user:sso/carol", "carol")
+	for _, x := range []*twin{red, blue} {
+		twins.checkOwnReads(x)
+		x.in("default").try("DefinitionService/List", "{}").want(http.StatusForbidden, "has a role in "+x.name)
+	}
+	twins.checkForeignCalls(red, blue)
+}
+
+// signIn grants the role admin to a subject, signs in as the console does, and makes that person the twin's caller.
+func (x *twin) signIn(subject, user string) {
+	t := x.cluster.t
+	x.rpc("AccessService/PutBinding", `{"binding":{"subject":%q,"role":"admin"}}`, subject)
+	jar, err := cookiejar.New(nil)
+	x.cluster.check(err)
+	browser := &http.Client{Jar: jar, CheckRedirect: func(r *http.Request, _ []*http.Request) error {
+		if strings.HasPrefix(r.Response.Request.URL.String(), x.cluster.url()+oidc.CallbackPath) {
+			return http.ErrUseLastResponse
+		}
+		return nil
+	}}
+	res := servertest.SignIn(t, browser, x.cluster.url()+"/auth/login/sso", user)
+	defer res.Body.Close()
+	i := slices.IndexFunc(res.Cookies(), func(c *http.Cookie) bool { return c.Name == oidc.SessionCookie })
+	if i < 0 {
+		t.Fatalf("%s got no session, and was sent to %s", user, res.Header.Get("Location"))
+	}
+	x.caller = caller{cluster: x.cluster, token: res.Cookies()[i].Value, namespace: x.name}
 }
 
 type twinSet []*twin
@@ -223,9 +257,9 @@ func (s twinSet) checkForeignCalls(x, target *twin) {
 
 var notFound = regexp.MustCompile(`"code": ?"not_found"`)
 
-// withoutNotFound matches the operations that do not report an unknown id as not_found: searches, MCP, replays, and those
-// that follow Conductor. They must treat a foreign id exactly like the id of a deleted execution.
-var withoutNotFound = regexp.MustCompile(`^(Execution|Task)Service/List$|^BuildService/Replay$|^POST /mcp$| /api/(workflow/bulk|tasks|queue/update)\b`)
+// withoutNotFound matches the operations that do not report an unknown id as not_found: searches, MCP, and Conductor's
+// bulk operations, which report an error for each id. They must treat a foreign id exactly like the id of a deleted execution.
+var withoutNotFound = regexp.MustCompile(`^(Execution|Task)Service/List$|^POST /mcp$| /api/workflow/bulk\b`)
 
 // equalsDeleted reports whether a call gets the same response if the id of a deleted execution replaces the foreign one.
 func (x *twin) equalsDeleted(c generatedCall, target *twin, got reply) bool {

@@ -70,6 +70,16 @@ func (rs *Rules) In(n types.Namespace) *Rules { return rs.byNumber[n] }
 // Named returns the rules of the namespace with a name, or nil if it does not exist.
 func (rs *Rules) Named(name string) *Rules { return rs.byName[name] }
 
+// EachNamespace returns the rules of all namespaces, starting with the default one. Code that needs every account, token
+// or binding of the cluster must use it, because each Rules has only those of its own namespace.
+func (rs *Rules) EachNamespace() []*Rules {
+	all := make([]*Rules, len(rs.Namespaces))
+	for i := range rs.Namespaces {
+		all[i] = rs.In(rs.Namespaces[i].Number)
+	}
+	return all
+}
+
 // ownContents returns the contents with only the accounts, tokens and bindings of one namespace, and with relative subjects.
 func ownContents(all Contents, namespace *NamespaceInfo) Contents {
 	c := all

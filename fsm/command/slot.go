@@ -1,6 +1,7 @@
 package command
 
 import (
+	"github.com/pawlhq/pawl/fsm/access"
 	"github.com/pawlhq/pawl/fsm/store"
 	"github.com/pawlhq/pawl/fsm/types"
 )
@@ -68,6 +69,8 @@ type SlotSpec struct {
 	Functions []CallerID
 	// Shared lists the queues of the steps that the worker declares as shared.
 	Shared []Queue
+	// NamespaceUnaware is the worker's caller if it selects no namespace and its SDK may not know namespaces. Otherwise it is nil.
+	NamespaceUnaware *access.Caller
 }
 
 // MaxQueuesPerWorker bounds the queues that one connection may serve.

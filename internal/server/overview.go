@@ -68,7 +68,7 @@ func (o overview) Workers(ctx context.Context) (all []transport.Worker, unreache
 		}
 		for _, w := range told[i] {
 			all = append(all, transport.Worker{Namespace: w.Namespace, Name: w.Name, Node: node, Queues: w.Queues, Polls: w.Polls, Free: w.Free, Rate: w.Rate, Silent: w.Silent,
-				Blocked: w.Blocked, BlockedQueues: w.BlockedQueues, Overdue: w.Overdue, Functions: w.Functions, Shared: w.Shared})
+				Blocked: w.Blocked, BlockedQueues: w.BlockedQueues, Overdue: w.Overdue, Functions: w.Functions, Shared: w.Shared, NamespaceUnaware: w.NamespaceUnaware})
 		}
 	}
 	return all, unreached

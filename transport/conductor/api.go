@@ -189,6 +189,9 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, m Match, limits Limi
 	if c.values, err = parse(found.query, asked); err != nil {
 		return found, nil, err
 	}
+	if err := a.refuseForeignID(r.Context(), c.path["workflowId"], c.path["taskId"]); err != nil {
+		return found, nil, err
+	}
 	answer, err := found.does.do(a, c)
 	return found, answer, err
 }

@@ -76,6 +76,8 @@ type Trials interface {
 type Gate interface {
 	// HasKey reports whether the node has a cluster key.
 	HasKey() bool
+	// Namespace returns the number and the name of the call's namespace.
+	Namespace(ctx context.Context) (fsm.Namespace, string)
 	// Caller returns the caller, which is anonymous without a credential and on a public route.
 	Caller(ctx context.Context) *access.Caller
 	// Authenticate verifies a token from the body of a request.

@@ -41,6 +41,9 @@ func (a *API) updateTask(c *call, r TaskResult) (any, error) {
 // result hands what a worker says to the machine. It reports whether that ended the task.
 func (a *API) result(c *call, r *TaskResult) (out fsm.Outcome, ended bool, err error) {
 	id, err := r.check()
+	if err == nil {
+		err = a.refuseForeignID(c.ctx, r.TaskID)
+	}
 	if err != nil {
 		return out, false, err
 	}

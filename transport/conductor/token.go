@@ -101,15 +101,18 @@ func (a *API) userInfo(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if name, ok := caller.Subject.Account(); ok {
-		account, _ := rs.Account(name)
+	subject := caller.Subject.Relative(rs.Namespace.Name)
+	if name, ok := subject.Account(); ok {
+		owner := caller.Subject.AccountNamespace()
+		ownName, _ := caller.Subject.Relative(owner).Account()
+		account, _ := cmp.Or(rs.Named(owner), rs).Account(ownName)
 		user.ID, user.Name, user.ApplicationUser = applicationUserPrefix+name, cmp.Or(account.Description, name), true
 	}
 	for _, group := range caller.Groups {
 		user.Groups = append(user.Groups, UserGroup{string(group)})
 	}
 	for _, b := range rs.Bindings {
-		if (b.Subject == caller.Subject || slices.Contains(caller.Groups, b.Subject)) && !slices.Contains(user.Roles, UserRole{b.Role}) {
+		if (b.Subject == subject || slices.Contains(caller.Groups, b.Subject)) && !slices.Contains(user.Roles, UserRole{b.Role}) {
 			user.Roles = append(user.Roles, UserRole{b.Role})
 		}
 	}

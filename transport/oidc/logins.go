@@ -213,12 +213,9 @@ func (l *Logins) finish(r *http.Request, s *loginState) (string, error) {
 }
 
 // groupsToStore returns all groups of a person if they fit in a token, and otherwise those with bindings. In
-// the enforced mode it refuses a person without any binding, because a provider may authenticate strangers.
+// the enforced mode it refuses a person without a binding in any namespace, because a provider may authenticate strangers.
 func (l *Logins) groupsToStore(rules *access.Rules, person *identity) ([]access.Subject, error) {
-	hasBinding := map[access.Subject]bool{}
-	for _, b := range rules.Bindings {
-		hasBinding[b.Subject] = true
-	}
+	hasBinding, inDefault := boundSubjects(rules.EachNamespace()...), boundSubjects(rules)
 	bound := slices.DeleteFunc(slices.Clone(person.Groups), func(g access.Subject) bool { return !hasBinding[g] })
 	switch {
 	case rules.Enforced && len(bound) == 0 && !hasBinding[person.Subject]:
@@ -228,10 +225,27 @@ func (l *Logins) groupsToStore(rules *access.Rules, person *identity) ([]access.
 		return nil, forbidden("%s has no role; ask an administrator to grant one to this user or to one of its groups (%s)", person.Subject, person.listGroups())
 	case len(person.Groups) <= l.MaxGroups:
 		return person.Groups, nil
-	case len(bound) > l.MaxGroups:
+	case len(bound) <= l.MaxGroups:
+		return bound, nil
+	}
+	// Grants in other namespaces must not lock a person out of the default one.
+	ofDefault := slices.DeleteFunc(slices.Clone(bound), func(g access.Subject) bool { return !inDefault[g] })
+	if len(ofDefault) > l.MaxGroups || len(ofDefault) == 0 && !inDefault[person.Subject] {
 		return nil, forbidden("%s is in %d groups that have roles; at most %d are allowed", person.Subject, len(bound), l.MaxGroups)
 	}
-	return bound, nil
+	others := slices.DeleteFunc(bound, func(g access.Subject) bool { return inDefault[g] })
+	return slices.Concat(ofDefault, others)[:l.MaxGroups], nil
+}
+
+// boundSubjects returns the subjects that have a binding in one of the namespaces.
+func boundSubjects(namespaces ...*access.Rules) map[access.Subject]bool {
+	bound := map[access.Subject]bool{}
+	for _, rules := range namespaces {
+		for _, b := range rules.Bindings {
+			bound[b.Subject] = true
+		}
+	}
+	return bound
 }
 
 func (p *identity) listGroups() string {

@@ -22,6 +22,10 @@ func (r *Report) access(n *node) {
 		}
 		r.add(Warning, "", w, fix)
 	}
+	for _, notice := range n.status.AccessNotices {
+		r.Advice = append(r.Advice, Finding{Level: Advice, What: notice,
+			Fix: "in the account's namespace, issue a new token, and revoke the old one: docs/access.md#token-expiry-and-rotation"})
+	}
 	for _, chain := range access.Chains() {
 		if backlog := n.metrics.Value(meter.AuditBacklog, chain.String()); backlog > maxAuditBacklog {
 			r.add(Warning, "", fmt.Sprintf("the audit sink has not received %.0f records of the chain %s", backlog, chain),

@@ -29,7 +29,9 @@ func (r *Report) namespace(ctx context.Context, n *node, selected string) {
 	if !r.resolveNamespace(ctx, n, selected) {
 		return
 	}
-	r.waiting(ctx, n, r.workers(ctx, n))
+	workers := r.workers(ctx, n)
+	r.waiting(ctx, n, workers)
+	r.namespaceUnawareWorkers(workers)
 	r.builds(ctx, n)
 	r.policies(ctx, n)
 	r.executions(ctx, n)

@@ -66,6 +66,8 @@ func (g *Gate) refused(req *Request, err error) error {
 		kind, d.Reason = deniedPermission, "missing permission "+string(denied.Permission)
 		if name, _ := selectedName(req); req.Op.Reach == InCluster && name != "" && name != fsm.DefaultNamespaceName {
 			err = fmt.Errorf("%w; this operation concerns the whole cluster, so only a role in the namespace default counts", err)
+		} else if hint := g.namespaceHint(req, denied); hint != "" {
+			err = fmt.Errorf("%w; %s", err, hint)
 		}
 	} else if invalid, ok := errors.AsType[*wire.UnauthenticatedError](err); ok {
 		kind, d.Token = reason(invalid), invalid.Token

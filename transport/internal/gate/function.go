@@ -149,7 +149,7 @@ func grantAdvice(rs *access.Rules, caller *access.Caller, pattern string) string
 	for _, role := range slices.Concat(access.BuiltInRoles(), rs.Roles) {
 		canWork[role.Name] = slices.Contains(role.Permissions, access.TaskWork)
 	}
-	for _, subject := range append([]access.Subject{caller.Subject}, caller.Groups...) {
+	for _, subject := range append([]access.Subject{caller.Subject.Relative(rs.Namespace.Name)}, caller.Groups...) {
 		for _, b := range rs.Bindings {
 			if b.Subject == subject && canWork[b.Role] && len(b.Patterns) > 0 {
 				return fmt.Sprintf("; to add it to the existing patterns, run `pawl grant %s %s --only %s`",

@@ -214,6 +214,9 @@ func (g *Gate) Park(ctx context.Context, spec fsm.SlotSpec) (fsm.StreamID, <-cha
 			return 0, nil, wire.BadField("queues", "must be valid UTF-8")
 		}
 	}
+	if req := RequestOf(ctx); req.isNamespaceUnaware() {
+		spec.NamespaceUnaware = req.caller
+	}
 	n := NamespaceOf(ctx)
 	spec.Queues, spec.Owner = fsm.ScopeAll(n, spec.Queues), fsm.Scope(n, spec.Owner)
 	return g.parking.Park(ctx, spec)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -16,6 +17,8 @@ import (
 const (
 	// NamespaceHeader selects a namespace in a request, and confirms it in the response.
 	NamespaceHeader = "Pawl-Namespace"
+	// namespaceAwareHeader marks a request of an SDK that reads PAWL_NAMESPACE, and has found it empty.
+	namespaceAwareHeader = "Pawl-Namespace-Aware"
 	// namespacePrefix starts a path that selects a namespace.
 	namespacePrefix = "/ns/"
 )
@@ -177,4 +180,41 @@ func (g *Gate) canBeRevoked(req *Request) bool {
 func (g *Gate) MaySee(ctx context.Context, n fsm.Namespace) bool {
 	rs := g.current().rules.In(n)
 	return g.Allows(ctx, access.ClusterRead, "") || rs != nil && rs.HasAnyPermission(CallerOf(ctx))
+}
+
+// namespaceHint names the namespaces that a caller may have meant when the default namespace refuses its call, or returns "".
+func (g *Gate) namespaceHint(req *Request, denied *access.DeniedError) string {
+	if req.Op.Reach != InNamespace || req.namespace != fsm.DefaultNamespace || denied.Permission.IsOfCluster() ||
+		req.caller.Subject.AccountNamespace() != fsm.DefaultNamespaceName { // The error already names the account's namespace.
+		return ""
+	}
+	all := g.namespaces().EachNamespace()
+	hasNoRole := !all[0].HasAnyPermission(req.caller)
+	var names []string
+	for _, rs := range all[1:] {
+		if isBound(rs, req.caller, denied.Permission, denied.Name) || hasNoRole && rs.HasAnyPermission(req.caller) {
+			names = append(names, rs.Namespace.Name)
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return "this call used the namespace default, but the caller has a role in " + strings.Join(names, ", ") +
+		"; select a namespace with --namespace, PAWL_NAMESPACE or the path prefix " + namespacePrefix + names[0]
+}
+
+// isNamespaceUnaware reports whether a request selects no namespace, and may come from an SDK that ignores PAWL_NAMESPACE.
+// The SDKs of 0.6.0 read that variable, but send no namespaceAwareHeader. Only the Python SDK reveals its version.
+func (r *Request) isNamespaceUnaware() bool {
+	return r.prefix == "" && len(r.header[NamespaceHeader]) == 0 && len(r.header[namespaceAwareHeader]) == 0 &&
+		!strings.HasPrefix(r.userAgent, "pawl-python/0.6.")
+}
+
+// ReachesSeveralNamespaces reports whether a caller may use more than one namespace.
+func (g *Gate) ReachesSeveralNamespaces(c *access.Caller) bool {
+	if c.Subject.AccountNamespace() != fsm.DefaultNamespaceName { // The account selects its namespace.
+		return false
+	}
+	all := g.namespaces().EachNamespace()
+	return len(slices.DeleteFunc(all, func(rs *access.Rules) bool { return rs.Enforced && !rs.HasAnyPermission(c) })) > 1
 }

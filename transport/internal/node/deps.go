@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/access"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/transport/conductor"
 )
@@ -76,6 +77,8 @@ type Worker struct {
 	// Functions and Shared are as in fsm.SlotSpec.
 	Functions []fsm.CallerID
 	Shared    []fsm.Queue
+	// NamespaceUnaware is as in fsm.SlotSpec.
+	NamespaceUnaware *access.Caller
 }
 
 // MayRun reports whether the worker may run the tasks of a caller. Any worker may run the tasks of the caller 0.

@@ -104,9 +104,9 @@ func (x *accessService) Can(ctx context.Context, req *apiv1.CanRequest) (*apiv1.
 		return nil, err
 	}
 	owner := c.Subject.AccountNamespace()
-	if name, isAccount := c.Subject.Relative(owner).Account(); isAccount && owner == rs.Namespace.Name {
-		switch a, ok := rs.Account(name); {
-		case !ok:
+	if name, isAccount := c.Subject.Relative(owner).Account(); isAccount && (owner == rs.Namespace.Name || owner == fsm.DefaultNamespaceName) {
+		switch a, ok := rs.Named(owner).Account(name); {
+		case !ok && owner == rs.Namespace.Name:
 			return nil, wire.ReadError(wire.NotFound("account", name))
 		case a.Disabled:
 			return &apiv1.CanResponse{Reason: string(c.Subject) + " is disabled"}, nil
@@ -241,7 +241,7 @@ func (x *accessService) PutBinding(ctx context.Context, req *apiv1.PutBindingReq
 	return resp, err
 }
 
-// ListBindings returns all bindings, or those of one subject.
+// ListBindings returns all bindings, or those of one subject. Only a cluster administrator gets those of other namespaces.
 func (x *accessService) ListBindings(ctx context.Context, req *apiv1.ListBindingsRequest) (*apiv1.ListBindingsResponse, error) {
 	if err := checkSubjectFilter(req.Subject); err != nil {
 		return nil, wire.ReadError(err)
@@ -250,13 +250,31 @@ func (x *accessService) ListBindings(ctx context.Context, req *apiv1.ListBinding
 	if err != nil {
 		return nil, err
 	}
-	resp := &apiv1.ListBindingsResponse{}
-	for _, b := range rs.Bindings {
-		if req.Subject == "" || b.Subject == access.Subject(req.Subject) {
-			resp.Bindings = append(resp.Bindings, bindingMessage(b, gate.NamespaceNameOf(ctx)))
+	subject := access.Subject(req.Subject).Absolute(rs.Namespace.Name)
+	resp := &apiv1.ListBindingsResponse{Bindings: bindingMessages(rs, subject)}
+	if !req.AllNamespaces {
+		return resp, nil
+	}
+	if !rs.Allows(gate.CallerOf(ctx), access.ClusterAdmin) {
+		resp.Incomplete = len(rs.Namespaces) > 1
+		return resp, nil
+	}
+	for _, other := range rs.EachNamespace() {
+		if other != rs {
+			resp.OtherBindings = append(resp.OtherBindings, bindingMessages(other, subject)...)
 		}
 	}
 	return resp, nil
+}
+
+// bindingMessages returns the bindings of an absolute subject in one namespace, or all of them if the subject is empty.
+func bindingMessages(rs *access.Rules, subject access.Subject) (list []*apiv1.Binding) {
+	for _, b := range rs.Bindings {
+		if subject == "" || b.Subject.Absolute(rs.Namespace.Name) == subject {
+			list = append(list, bindingMessage(b, rs.Namespace.Name))
+		}
+	}
+	return list
 }
 
 // DeleteBinding removes a role from a subject.

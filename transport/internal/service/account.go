@@ -120,16 +120,18 @@ func (x *accessService) IssueToken(ctx context.Context, req *apiv1.IssueTokenReq
 
 // ListTokens returns tokens and logins, newest first.
 func (x *accessService) ListTokens(ctx context.Context, req *apiv1.ListTokensRequest) (*apiv1.ListTokensResponse, error) {
-	if err := checkSubjectFilter(req.Subject); err != nil {
+	namespace := gate.NamespaceNameOf(ctx)
+	if err := cmp.Or(checkSubjectFilter(req.Subject), checkTokenOwner(access.Subject(req.Subject), namespace)); err != nil {
 		return nil, wire.ReadError(err)
 	}
+	subject := access.Subject(req.Subject).Absolute(namespace).Relative(namespace)
 	rs, err := x.rules(ctx)
 	if err != nil {
 		return nil, err
 	}
 	resp, now := &apiv1.ListTokensResponse{}, x.node.Gate.Now()
 	for i := range rs.Tokens {
-		if t := &rs.Tokens[i]; req.Subject == "" || t.Subject == access.Subject(req.Subject) {
+		if t := &rs.Tokens[i]; req.Subject == "" || t.Subject == subject {
 			resp.Tokens = append(resp.Tokens, tokenMessage(t, now))
 		}
 	}
@@ -146,7 +148,29 @@ func (x *accessService) RevokeToken(ctx context.Context, req *apiv1.RevokeTokenR
 	case req.Id != "" && !ok: // The value is not quoted, because it may be a whole token.
 		return nil, wire.ChangeError(wire.BadField("id", "must be the 16 hexadecimal digits that follow "+access.TokenPrefix+" in the token"))
 	}
+	if namespace := gate.NamespaceNameOf(ctx); namespace != fsm.DefaultNamespaceName { // The default namespace can revoke any token.
+		if err := checkTokenOwner(access.Subject(req.Subject), namespace); err != nil {
+			return nil, wire.ChangeError(err)
+		}
+	}
 	return reduceAccess(ctx, x.node, req.RequestId, &fsm.RevokeTokens{ID: id, Subject: access.Subject(req.Subject)})
+}
+
+// checkTokenOwner refuses a subject whose tokens another namespace manages. An empty result would wrongly suggest that
+// the subject has no access.
+func checkTokenOwner(subject access.Subject, namespace string) error {
+	owner := subject.Absolute(namespace).AccountNamespace()
+	if kind := subject.Kind(); owner == namespace || kind != access.KindUser && kind != access.KindAccount {
+		return nil
+	}
+	problem := "the tokens of " + string(subject) + " belong to the namespace " + owner + ", and can be listed or revoked only there"
+	if subject.Kind() == access.KindUser {
+		problem = "the logins of " + string(subject) + " are valid in all namespaces, and can be listed or revoked only in the namespace default"
+	}
+	if owner == fsm.DefaultNamespaceName {
+		problem += "; to end its access to " + namespace + " now, remove its roles there with `pawl ungrant ROLE SUBJECT`, and check those of its groups"
+	}
+	return &fsm.Rejection{Code: fsm.Conflict, Field: "subject", Message: wire.ValidText(problem)}
 }
 
 // tokenMessage describes a token at a time. It omits the hash.
@@ -167,22 +191,28 @@ const (
 	maxExpiryWarnings = 10
 )
 
-// expiringTokens returns the usable tokens of accounts that expire within expiryNotice, soonest first.
-func expiringTokens(rs *access.Rules, now int64) (tokens []*access.Token) {
+// expiringTokens returns the usable tokens of accounts that expire within expiryNotice.
+func expiringTokens(rs *access.Rules, now int64) (tokens []access.Token) {
 	for i := range rs.Tokens {
 		t := &rs.Tokens[i]
 		longLived := !t.IsLogin() && t.Expires-t.Created > shortLifetime.Milliseconds()
 		if longLived && t.Expires-now <= expiryNotice.Milliseconds() && rs.Check(&access.Caller{Token: t.ID, Expires: t.Expires}, now) == nil {
-			tokens = append(tokens, t)
+			tokens = append(tokens, *t)
 		}
 	}
-	slices.SortStableFunc(tokens, func(a, b *access.Token) int { return cmp.Compare(a.Expires, b.Expires) })
 	return tokens
 }
 
-// expiryWarnings describes the tokens that expire soon.
-func expiryWarnings(rs *access.Rules, now int64) (warnings []string) {
-	tokens := expiringTokens(rs, now)
+// expiryWarnings describes the tokens of some namespaces that expire soon, with absolute subjects.
+func expiryWarnings(now int64, namespaces ...*access.Rules) (warnings []string) {
+	var tokens []access.Token
+	for _, rs := range namespaces {
+		for _, t := range expiringTokens(rs, now) {
+			t.Subject = t.Subject.Absolute(rs.Namespace.Name)
+			tokens = append(tokens, t)
+		}
+	}
+	slices.SortStableFunc(tokens, func(a, b access.Token) int { return cmp.Compare(a.Expires, b.Expires) })
 	for _, t := range tokens[:min(len(tokens), maxExpiryWarnings)] {
 		warnings = append(warnings, fmt.Sprintf("token %s of %s expires at %s", t.ID, t.Subject, time.UnixMilli(t.Expires).UTC().Format(time.RFC3339)))
 	}

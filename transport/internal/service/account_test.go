@@ -19,13 +19,13 @@ func TestOnlyLongLivedTokensWarnBeforeTheyExpire(t *testing.T) {
 		token(6, "user:sso/ann", 9*day, day), token(7, "account:off", 9*day, day), token(8, "account:a", 9*day, -now),
 	}}
 	want := []string{"token 0000000000000002 of account:a expires at 2023-11-15T22:13:20Z", "token 0000000000000001 of account:a expires at 2023-12-14T22:13:20Z"}
-	if got := expiryWarnings(access.NewRules(contents), now); !slices.Equal(got, want) {
+	if got := expiryWarnings(now, access.NewRules(contents)); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	for id := range access.TokenID(48) {
 		contents.Tokens = append(contents.Tokens, token(9+id, "account:a", 9*day, day))
 	}
-	if got := expiryWarnings(access.NewRules(contents), now); len(got) != maxExpiryWarnings+1 || !strings.Contains(got[maxExpiryWarnings], "50") {
+	if got := expiryWarnings(now, access.NewRules(contents)); len(got) != maxExpiryWarnings+1 || !strings.Contains(got[maxExpiryWarnings], "50") {
 		t.Errorf("got %q, want %d tokens and their total of 50", got, maxExpiryWarnings)
 	}
 }

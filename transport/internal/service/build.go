@@ -211,6 +211,9 @@ func (b *builds) Replay(ctx context.Context, req *apiv1.ReplayOnBuildRequest) (*
 	if err != nil {
 		return nil, wire.ChangeError(err)
 	}
+	if id.Namespace() != gate.NamespaceOf(ctx) {
+		return nil, wire.ChangeError(wire.NotFound("execution", req.ExecutionId))
+	}
 	start := &fsm.StartReplay{Exec: id, Build: req.Target, Seconds: cmp.Or(req.TimeoutSeconds, defaultReplaySeconds)}
 	if err := gate.ValidateBody(start); err != nil {
 		return nil, wire.ChangeError(err)

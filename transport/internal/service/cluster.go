@@ -41,7 +41,8 @@ func (c *cluster) Status(ctx context.Context, _ *apiv1.ClusterStatusRequest) (*a
 		KeyRequired:   st.KeyRequired,
 		Size:          uint32(v.ClusterSize()),
 	}
-	resp.AccessWarnings = expiryWarnings(c.node.Gate.CurrentRules(ctx), c.node.Gate.Now())
+	rules, now := c.node.Gate.CurrentRules(ctx).EachNamespace(), c.node.Gate.Now()
+	resp.AccessWarnings, resp.AccessNotices = expiryWarnings(now, rules[0]), expiryWarnings(now, rules[1:]...)
 	for _, k := range st.Keys {
 		resp.ClusterKeys = append(resp.ClusterKeys, &apiv1.ClusterKey{Id: k.ID, InUse: k.InUse})
 	}

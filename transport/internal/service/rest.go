@@ -110,6 +110,11 @@ type restGate struct{ g *gate.Gate }
 // HasKey implements conductor.Gate.
 func (r restGate) HasKey() bool { return r.g.HasKey() }
 
+// Namespace implements conductor.Gate.
+func (restGate) Namespace(ctx context.Context) (fsm.Namespace, string) {
+	return gate.NamespaceOf(ctx), gate.NamespaceNameOf(ctx)
+}
+
 // Caller implements conductor.Gate.
 func (restGate) Caller(ctx context.Context) *access.Caller { return gate.CallerOf(ctx) }
 

@@ -52,6 +52,7 @@ func (w *Service) List(ctx context.Context, req *apiv1.ListWorkersRequest) (*api
 		slices.Sort(m.BlockedQueues)
 		m.BlockedQueues, m.BlockedMillis = slices.Compact(m.BlockedQueues), max(m.BlockedMillis, x.Blocked.Milliseconds())
 		m.Overdue = max(m.Overdue, int32(x.Overdue))
+		m.MayIgnoreNamespace = m.MayIgnoreNamespace || x.NamespaceUnaware != nil && w.node.Gate.ReachesSeveralNamespaces(x.NamespaceUnaware)
 		slices.Sort(m.Queues)
 		m.Queues, m.Free, m.Rate = slices.Compact(m.Queues), m.Free+int32(x.Free), m.Rate+x.Rate
 	}

@@ -15,6 +15,10 @@ func AttachNamespaceNotes(g *Globals, root *cobra.Command) {
 		run := c.RunE
 		c.RunE = func(cmd *cobra.Command, args []string) error {
 			err := run(cmd, args)
+			subject, _ := cmd.Flags().GetString("subject")
+			if strings.HasPrefix(subject, "user:") { // A login is valid in all namespaces.
+				return err
+			}
 			if name := reportedNamespace(cmd); name != "" && !IsOtherNamespace(name) && g.Namespace() == "" && !g.JSON() {
 				fmt.Fprintln(cmd.ErrOrStderr(), "note: this command covers only the namespace default; select another one with --namespace")
 			}

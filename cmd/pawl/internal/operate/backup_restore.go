@@ -117,9 +117,8 @@ func (r *restoreFlags) restore(cmd *cobra.Command, g *cli.Globals, name string, 
 	}
 	summary.Promotions = b.Promotions()
 	b.RevokeTokens, b.Paused = r.revokeTokens, r.paused
-	if n := b.AccountTokens(); n > 0 && !r.revokeTokens && !r.check {
-		fmt.Fprintf(cmd.ErrOrStderr(), "pawl: warning: the backup has %s, and any that were revoked later are valid again; "+
-			"revoke them after the start, or restore with --revoke-tokens\n", cli.Count(n, "account token"))
+	if !r.check {
+		warnAboutRestoredAccess(cmd, b)
 	}
 	warnAboutSecretKeys(cmd, b, r.keys.Cluster.Ring())
 	if cli.IsDryRun(cmd) {
@@ -221,4 +220,16 @@ func (r *restoreFlags) load(cmd *cobra.Command, g *cli.Globals, name string, rep
 		return nil, err
 	}
 	return backup.Load(cmd.Context(), r.source, r.keys, r.target, report)
+}
+
+// warnAboutRestoredAccess reports the tokens and grants that may have been removed after the backup.
+func warnAboutRestoredAccess(cmd *cobra.Command, b *backup.Backup) {
+	if n := b.AccountTokens(); n > 0 && !b.RevokeTokens {
+		fmt.Fprintf(cmd.ErrOrStderr(), "pawl: warning: the backup has %s, and any that were revoked later are valid again, with their earlier roles; "+
+			"revoke them after the start, or restore with --revoke-tokens\n", cli.Count(n, "account token"))
+	}
+	if n := b.ExternalGrants(); n > 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "pawl: warning: the backup has %s to users, groups or certificates, and any that were removed later apply again; "+
+			"review `pawl grant list` after the start\n", cli.Count(n, "grant"))
+	}
 }

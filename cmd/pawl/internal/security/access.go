@@ -153,7 +153,7 @@ func PrintAccessStatus(cmd *cobra.Command, res *apiv1.ClusterStatusResponse) {
 	if res.KeyRequired {
 		fmt.Fprintf(cmd.OutOrStdout(), "\naccess mode: %s\n", cli.InLine(res.AccessMode))
 	}
-	for _, w := range res.AccessWarnings {
+	for _, w := range slices.Concat(res.AccessWarnings, res.AccessNotices) {
 		fmt.Fprintf(cmd.OutOrStdout(), "warning: %s\n", cli.InLine(w))
 	}
 }

@@ -117,9 +117,17 @@ func newAccountGet(g *cli.Globals) *cobra.Command {
 				if g.JSON() {
 					return cli.PrintJSON(cmd, a)
 				}
+				res, err := c.Access().ListBindings(ctx, &apiv1.ListBindingsRequest{Subject: fullSubject(a.Name), AllNamespaces: true})
+				if err != nil {
+					return err
+				}
+				roles := bindingTexts(a.Bindings)
+				for _, b := range res.OtherBindings {
+					roles = append(roles, bindingText(b.Role, b.Patterns)+cli.InNamespace(b.Namespace))
+				}
 				cli.PrintFields(cmd.OutOrStdout(), [][2]string{
 					{"subject", string(access.AccountSubject(a.Name))}, {"description", cli.InLine(a.Description)}, {"status", accountStatus(a)},
-					{"roles", strings.Join(bindingTexts(a.Bindings), "\n")}, {"tokens", strconv.Itoa(int(a.TokenCount))},
+					{"roles", strings.Join(roles, "\n")}, {"tokens", strconv.Itoa(int(a.TokenCount))},
 					{"created", cli.TimeText(a.Created) + " by " + cli.InLine(a.CreatedBy)}, {"updated", cli.TimeText(a.Updated)},
 				})
 				return nil

@@ -40,8 +40,8 @@ func effectOnAccess(ctx context.Context, c *pawl.Client, req proto.Message) (str
 		return effect, cmp.Or(cli.WellFormed(&fsm.PutRole{Role: role}), err)
 	case *apiv1.DeleteRoleRequest:
 		_, missing := findRole(ctx, c, r.Name)
-		res, err := c.Access().ListBindings(ctx, &apiv1.ListBindingsRequest{})
-		bound := slices.DeleteFunc(res.GetBindings(), func(b *apiv1.Binding) bool { return b.Role != r.Name })
+		all, err := clusterBindings(ctx, c)
+		bound := slices.DeleteFunc(all, func(b *apiv1.Binding) bool { return b.Role != r.Name })
 		return "delete role " + r.Name + " and " + cli.Count(len(bound), "binding"), cmp.Or(cli.WellFormed(&fsm.DeleteRole{Name: r.Name}), missing, err)
 	case *apiv1.PutProviderRequest:
 		return wouldPutProvider(ctx, c, r.Source)

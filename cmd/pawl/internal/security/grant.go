@@ -1,6 +1,7 @@
 package security
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -67,25 +68,47 @@ func newGrantList(g *cli.Globals) *cobra.Command {
 	var subject string
 	c := &cobra.Command{
 		Use: "list", Short: "List the bindings of subjects to roles", Example: "  pawl grant list --subject group:sso/payments", Args: cli.NoArgs,
+		Long: `List the bindings of subjects to roles. If you have the permission cluster.admin
+and select no namespace, the list covers all namespaces. In JSON, the bindings
+outside the namespace default are in otherBindings.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return g.Call(cmd, func(ctx context.Context, c *pawl.Client) error {
-				res, err := c.Access().ListBindings(ctx, &apiv1.ListBindingsRequest{Subject: fullSubject(subject)})
+				res, err := c.Access().ListBindings(ctx, &apiv1.ListBindingsRequest{Subject: fullSubject(subject), AllNamespaces: g.Namespace() == ""})
 				if err != nil {
 					return err
 				}
 				if g.JSON() {
 					return cli.PrintJSON(cmd, res)
 				}
-				rows := [][]string{{"SUBJECT", "ROLE", "ONLY"}}
-				for _, b := range res.Bindings {
-					rows = append(rows, []string{b.Subject, b.Role, strings.Join(b.Patterns, ", ")})
+				if res.Incomplete || subject != "" && g.Namespace() != "" {
+					cli.PrintNote(g, cmd, "note: this list covers only the namespace "+cmp.Or(g.Namespace(), c.ReportedNamespace()))
 				}
-				return cli.PrintFitted(cmd.OutOrStdout(), rows)
+				return cli.PrintFitted(cmd.OutOrStdout(), bindingRows(res))
 			})
 		},
 	}
 	c.Flags().StringVar(&subject, "subject", "", "list only the bindings of this subject")
 	return c
+}
+
+// bindingRows returns the table of "pawl grant list". It has the column NAMESPACE only if another namespace has a binding.
+func bindingRows(res *apiv1.ListBindingsResponse) [][]string {
+	rows := [][]string{{"SUBJECT", "ROLE", "NAMESPACE", "ONLY"}}
+	for _, b := range slices.Concat(res.Bindings, res.OtherBindings) {
+		rows = append(rows, []string{b.Subject, b.Role, b.Namespace, strings.Join(b.Patterns, ", ")})
+	}
+	if len(res.OtherBindings) == 0 {
+		for i := range rows {
+			rows[i] = slices.Delete(rows[i], 2, 3)
+		}
+	}
+	return rows
+}
+
+// clusterBindings returns the bindings of all namespaces that the caller may see.
+func clusterBindings(ctx context.Context, c *pawl.Client) ([]*apiv1.Binding, error) {
+	res, err := c.Access().ListBindings(ctx, &apiv1.ListBindingsRequest{AllNamespaces: true})
+	return slices.Concat(res.GetBindings(), res.GetOtherBindings()), err
 }
 
 // NewUngrant returns the command "pawl ungrant".

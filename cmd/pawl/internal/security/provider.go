@@ -163,11 +163,11 @@ func wouldDeleteProvider(ctx context.Context, c *pawl.Client, name string) (stri
 	if _, err := findProvider(ctx, c, name); err != nil {
 		return "", err
 	}
-	res, err := c.Access().ListBindings(ctx, &apiv1.ListBindingsRequest{})
+	all, err := clusterBindings(ctx, c)
 	if errors.Is(err, pawl.ErrPermissionDenied) { // deleting a provider does not need access.manage
 		return "delete provider " + name + " with its logins and bindings", nil
 	}
-	bindings := slices.DeleteFunc(res.GetBindings(), func(b *apiv1.Binding) bool {
+	bindings := slices.DeleteFunc(all, func(b *apiv1.Binding) bool {
 		provider, ok := access.Subject(b.Subject).Provider()
 		return !ok || provider != name
 	})
