@@ -477,6 +477,13 @@
   failures:
     - {programs: [0.6.0 manual/python/test_forward_edges.py], test: "test_a_step_recovers_from_an_outage[23.5]", output: the step is parked}
 
+- kind: accepted
+  guide: Retries or drains while another application's step
+  change: A retry of a forward-only execution, and a drain, move the waiting retry of a remote step to its owner's current build.
+  corrects: No command moved such a call, so a promoted fix never reached it, and it waited indefinitely once the old workers had stopped.
+  failures:
+    - {programs: [0.6.0 manual/python/test_services.py], test: "test_a_remote_step_recovers_on_its_build[retry]", output: the call has left its build}
+
 # Contradictions between 0.5.0 and 0.6.0 in which the behaviour of 0.6.0 stays
 
 - kind: break

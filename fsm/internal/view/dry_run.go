@@ -31,7 +31,7 @@ func DryRun(v View, past Past, b command.Body) (command.Result, error) {
 			return command.Result{}, err
 		}
 		return TryCommand(x, c), nil
-	case *command.RegisterBuild, *command.PromoteBuild, *command.DeleteBuild:
+	case *command.RegisterBuild, *command.PromoteBuild, *command.DeleteBuild, *command.RegisterApplication, *command.ChangeApplication:
 		return TryCommand(x, c), nil
 	case *command.RetryExecution, *command.RerunExecution, *command.RestartExecution, *command.CompensateExecution:
 		_, ids := command.Reopens(c)

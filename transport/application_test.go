@@ -1,0 +1,39 @@
+package transport
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/pawlhq/pawl/fsm/access"
+	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+)
+
+const registerApplicationCall = "POST " + apiv1connect.BuildServiceRegisterApplicationProcedure
+
+func applicationWith(name, step string, prune bool, triggers ...string) string {
+	return fmt.Sprintf(`{"name":%q,"functions":[%s],"steps":[%q],"prune":%t}`, name, withTriggers(triggers...), step, prune)
+}
+
+func TestWorkerNamesItsApplicationWithItsOwnPermissions(t *testing.T) {
+	s := serveEnforced(t)
+	worker, developer := s.account("shop", access.RoleWorker, "report.v*", "pay"), s.account("developer", access.RoleDeveloper)
+	s.expect(t, worker, registerApplicationCall, applicationWith("shop", "salary", false), 403, "salary")
+	s.expect(t, worker, registerApplicationCall, applicationWith("shop/a", "pay", false), 400, "name of an application")
+	s.expect(t, worker, registerApplicationCall, applicationWith("shop", "pay", true), 403, "definition.write")
+	s.expect(t, worker, registerApplicationCall, applicationWith("shop", "pay", false), 200)
+	before := s.latest().Index()
+	s.expect(t, worker, registerApplicationCall, applicationWith("shop", "pay", false), 200)
+	if got := s.latest().Index(); got != before {
+		t.Errorf("got the log index %d after a repeated registration, want %d", got, before)
+	}
+
+	s.expect(t, developer, registerApplicationCall, applicationWith("shop", "pay", true, nightlyTrigger), 200)
+	s.expect(t, worker, registerApplicationCall, `{"name":"shop","steps":["pay"]}`, 200, "report.nightly", "--release report")
+	s.expect(t, developer, registerCall, withTriggers(), 200)
+	s.expect(t, developer, registerApplicationCall, applicationWith("desk", "pay", false), 200, "pawl build promote desk --take")
+	s.expect(t, worker, promoteBuildCall, `{"name":"desk","take":true}`, 403, "definition.write")
+	s.expect(t, developer, promoteBuildCall, `{"name":"desk"}`, 400, "--take or --release")
+	s.expect(t, developer, promoteBuildCall, `{"name":"nobody","take":true}`, 400, "APPLICATION/ID")
+	s.expect(t, developer, registerApplicationCall, `{"name":"shop","steps":["pay"],"prune":true}`, 200, "function report", "trigger report.nightly")
+	s.expect(t, developer, promoteBuildCall, `{"name":"desk","take":true}`, 200, "takes the new work of report, pay")
+}
