@@ -48,6 +48,15 @@ test('pictures', async ({ page, pawl }) => {
   await shoot(page, 'repaired')
 })
 
+test('picture of a stall', async ({ page, pawl }) => {
+  await page.setViewportSize({ width: 1440, height: 720 })
+  const stalled = async () =>
+    (await pawl.call('Execution.List', { definition: 'example_purchase', query: 'stalled = true' })).executions ?? []
+  await expect.poll(async () => (await stalled()).length, { timeout: 90_000 }).toBeGreaterThan(2)
+  await open(page, `/executions/${(await stalled())[0].id}`)
+  await shoot(page, 'stall')
+})
+
 /** Registers a policy whose keys are in different states. */
 async function busyPolicy(pawl: Pawl) {
   const policy = {
