@@ -43,3 +43,15 @@ func TestOnlyAListedRuleAndFeatureIsExpected(t *testing.T) {
 		})
 	}
 }
+
+func TestEmptyListExpectsNoViolation(t *testing.T) {
+	run := Run{Family: "releases", Language: "go", Scripted: true, Full: true, Outcomes: []Outcome{{Script: "fixed"}, {Seed: 7}}}
+	var got recorder
+	if check(&got, run, nil); got.Len() > 0 {
+		t.Errorf("got the errors %q, want none", got.String())
+	}
+	run.Outcomes[0].Err = Violated("lost refund", "p1")
+	if check(&got, run, nil); !strings.Contains(got.String(), "case fixed: lost refund") {
+		t.Errorf("got the errors %q, want the violation of the case", got.String())
+	}
+}

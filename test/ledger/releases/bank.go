@@ -21,8 +21,8 @@ type entry struct {
 	Cents            int
 	// CompensatedKey is empty in a refund that the function has registered itself. Such a refund covers the whole order.
 	Key, CompensatedKey string
-	// Version is the version of the code that sent the request.
-	Version string
+	// Service and Version identify the code that sent the request.
+	Service, Version string
 	// refused is set if the request had no effect because of an outage.
 	refused bool
 }

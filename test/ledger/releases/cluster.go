@@ -39,8 +39,8 @@ type cluster struct {
 }
 
 type worker struct {
-	name   string
-	queues []string
+	name, service string
+	queues        []string
 }
 
 func (c *cluster) logf(format string, args ...any) {
@@ -73,16 +73,16 @@ func (c *cluster) start(ctx context.Context, r release, build string) {
 	if c.workers[r.String()] != nil {
 		return
 	}
-	w := &worker{name: c.host.newWorkerName()}
-	c.logf("start %s as %s", r, w.name)
+	w := &worker{name: c.host.newWorkerName(), service: r.Service}
+	c.logf("start %s as %s with the build %q", r, w.name, build)
 	c.workers[r.String()] = w
 	c.must(c.host.send(hostCommand{w.name, c.Addr, build, c.bankAddress, &r}))
 	// A worker may open separate streams for its functions and its steps.
-	isFunction := func(queue string) bool { return strings.HasSuffix(queue, "checkout.v1") }
+	isFunction := func(queue string) bool { return strings.HasSuffix(queue, ".v1") }
 	isStep := func(queue string) bool { return !isFunction(queue) }
 	c.await(ctx, func() string {
 		w.queues = c.queuesOf(ctx, w)
-		if !slices.ContainsFunc(w.queues, isStep) || r.Service == shop && !slices.ContainsFunc(w.queues, isFunction) {
+		if !slices.ContainsFunc(w.queues, isStep) || r.Service != billing && !slices.ContainsFunc(w.queues, isFunction) {
 			return fmt.Sprintf("the worker of %s polls only %q", r, w.queues)
 		}
 		return ""
@@ -120,9 +120,10 @@ func (c *cluster) queuesOf(ctx context.Context, w *worker) (queues []string) {
 	return queues
 }
 
+// serves reports whether a worker for the orders polls a queue.
 func (c *cluster) serves(queue string) bool {
 	for _, w := range c.workers {
-		if slices.Contains(w.queues, queue) {
+		if w.service != tickets && slices.Contains(w.queues, queue) {
 			return true
 		}
 	}

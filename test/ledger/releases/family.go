@@ -22,7 +22,8 @@ const parallelScenarios = 4
 var required = []string{"completed", "refund after a cancellation", "refund after a timeout", "coupon", "retry on another release",
 	"repeat after a lost reply", "both releases in an overlap", "moved by a drain", "kept by a drain", "drained build",
 	"pawl execution retry", "pawl execution upgrade", "edit since", "edit was", "edit dropped", "edit both fields",
-	"edit restore", "edit newer code", "edit serve"}
+	"edit restore", "edit newer code", "edit serve", "refund of a moved step", "retry during a downtime",
+	"payment after its program was named"}
 
 // Config selects the programs under test.
 type Config struct {

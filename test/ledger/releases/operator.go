@@ -28,6 +28,10 @@ type operator struct {
 	current, deployed map[string]release
 	covered           map[string]bool
 	outcomes          []expected.Outcome
+	// hasDeployed is set by the first deployment of the changed service.
+	hasDeployed bool
+	// ticketLedger has the requests of the execution of tickets.
+	ticketLedger []entry
 }
 
 func newOperator(config Config, h *host, s scenario) *operator {
@@ -47,11 +51,11 @@ func (o *operator) run(t *testing.T) {
 	defer o.stopAll(ctx)
 	o.logf("change: %s, guarded: %t, rollout: %s, rollback: %t", o.change, o.guarded, o.rollout, o.rollback)
 
-	o.add(ctx, release{Service: shop, Change: o.change, Version: oldCode})
-	if o.hasBilling {
-		o.add(ctx, release{Service: billing, Change: o.change, Version: oldCode})
-	}
+	o.startServices(ctx)
 	o.advanceAll(ctx, func(x *order) stage { return x.before })
+	if o.change == moveStep {
+		o.prepareMove(ctx)
+	}
 
 	if o.rollout == overlap {
 		o.add(ctx, o.newRelease())
@@ -68,7 +72,60 @@ func (o *operator) run(t *testing.T) {
 	}
 	o.advanceAll(ctx, func(*order) stage { return ended })
 	o.finish(ctx)
+	if o.hasTickets() {
+		o.runTicket(ctx)
+	}
 	o.evaluate()
+}
+
+// startServices starts the first release of each service. The service that starts first owns the common names.
+func (o *operator) startServices(ctx context.Context) {
+	ticketsRelease := release{Service: tickets, Version: oldCode}
+	if o.rollout == named && o.rollback {
+		o.add(ctx, ticketsRelease)
+	}
+	if o.change == moveStep {
+		o.add(ctx, o.release(privateCode))
+	} else {
+		o.add(ctx, release{Service: shop, Change: o.change, Version: oldCode})
+		if o.hasBilling {
+			o.add(ctx, release{Service: billing, Change: o.change, Version: oldCode})
+		}
+	}
+	if o.hasTickets() {
+		o.add(ctx, ticketsRelease)
+	}
+}
+
+// prepareMove follows the recipe "Moving a step to another service" in docs/services.md, except for its last step.
+// The deployment of the new release is that step.
+func (o *operator) prepareMove(ctx context.Context) {
+	o.logf("step 1: share the step and its compensation, and serve both in both programs")
+	owner := release{Service: billing, Change: o.change, Version: oldCode}
+	o.rollOut(ctx, o.oldRelease())
+	o.add(ctx, owner)
+
+	o.logf("step 2: wait until the older calls and their compensations have finished")
+	o.advanceAll(ctx, func(x *order) stage {
+		switch x.before {
+		case absent:
+			return absent
+		case placed: // Its call of the shared step or its compensation is still open in step 3.
+			return min(x.after, paid)
+		}
+		return ended
+	})
+	for _, x := range o.orders {
+		if x.before >= charging && x.isOpen() {
+			o.failf("the older call of %s does not finish: %v", x.name, x.reasons)
+		}
+	}
+	if o.usesBuilds() {
+		if _, code := o.shell(ctx, "pawl build promote "+owner.String()+" --take"); code != 0 {
+			o.failf("the exit code of the promotion is %d, want 0", code)
+		}
+	}
+	o.logf("step 3: replace the caller's declarations with remote steps")
 }
 
 func (o *operator) advanceAll(ctx context.Context, target func(*order) stage) {
@@ -106,7 +163,13 @@ func (o *operator) finish(ctx context.Context) {
 
 // rollOut deploys a release. It then drains the previous build if the scenario has drains.
 func (o *operator) rollOut(ctx context.Context, r release) {
-	previous := o.current[r.Service]
+	previous, isFirst := o.current[r.Service], !o.hasDeployed
+	if o.hasDeployed = true; o.rollout == naming && isFirst {
+		o.add(ctx, r) // The named worker starts while the unnamed one is still running.
+	} else if o.hasTickets() {
+		o.retire(ctx, r)
+		o.passDowntime(ctx, r.Service)
+	}
 	if o.deploy(ctx, r); o.rollout == drained {
 		o.drain(ctx, "pawl build drain "+previous.String())
 		for _, x := range o.orders {
@@ -131,8 +194,8 @@ func (o *operator) deploy(ctx context.Context, r release) {
 // add starts a release beside the others, and promotes its build.
 func (o *operator) add(ctx context.Context, r release) {
 	o.current[r.Service], o.deployed[r.String()] = r, r
-	if !o.usesBuilds() {
-		o.start(ctx, r, "")
+	if r.Library = o.hasTickets(); !o.usesBuilds() {
+		o.start(ctx, r, o.applicationOf(r))
 		return
 	}
 	o.start(ctx, r, r.String())

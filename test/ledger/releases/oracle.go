@@ -7,6 +7,9 @@ import (
 	"github.com/pawlhq/pawl/test/ledger/expected"
 )
 
+// foreignCode is the rule that no call of an application runs the code of another.
+const foreignCode = "foreign code"
+
 // evidence has the facts about one order that the oracle reads. None of them depends on the deployed code.
 type evidence struct {
 	total  int
@@ -27,12 +30,15 @@ func (e evidence) violations() (found []error) {
 			found = append(found, expected.Violated(rule, format, args...))
 		}
 	}
+	if err := checkServices(e.ledger, shop, billing); err != nil {
+		found = append(found, err)
+	}
 	charges, kept := e.effects("charge"), e.unrefunded()
 	report(len(charges) > 1, "duplicate payment", "the order has %d payments, want at most 1", len(charges))
 	for _, c := range charges {
 		report(c.Cents != e.price(), "wrong amount", "the order paid %d cents, want %d", c.Cents, e.price())
 	}
-	for _, operation := range []string{"redeem", "reserve", "notify"} {
+	for _, operation := range []string{"record", "redeem", "reserve", "notify"} {
 		report(len(e.effects(operation)) > 1, "duplicate effect", "%s has run with several keys", operation)
 	}
 	report(e.needlessStall != "", "needless stall", "%s", e.needlessStall)
@@ -50,6 +56,16 @@ func (e evidence) violations() (found []error) {
 			"false timeout", "the order is %s, although its signal was sent in time", e.status)
 	}
 	return found
+}
+
+// checkServices returns a violation if a request comes from the code of another service than the given ones.
+func checkServices(ledger []entry, services ...string) error {
+	for _, x := range ledger {
+		if !slices.Contains(services, x.Service) {
+			return expected.Violated(foreignCode, "the service %s has run %s for %s, want one of %q", x.Service, x.Operation, x.Order, services)
+		}
+	}
+	return nil
 }
 
 // price returns the right amount. The coupon counts only if the order has redeemed it.

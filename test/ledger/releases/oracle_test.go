@@ -1,6 +1,7 @@
 package releases
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"testing"
@@ -33,22 +34,26 @@ func TestOracleReportsEachRule(t *testing.T) {
 		"timeout without a shipment":  {expired, []entry{payment, refund}, nil},
 		"timeout without an approval": {evidence{status: apiv1.Execution_FAILED, overdue: true}, nil, nil},
 
-		"missing discount":      {completed, []entry{charge("a", 1047)}, []string{"wrong amount"}},
-		"ignored coupon":        {completed, []entry{redeem, payment}, []string{"wrong amount"}},
-		"second key":            {completed, []entry{payment, charge("b", 747)}, []string{"duplicate payment"}},
-		"second coupon":         {completed, []entry{redeem, {Operation: "redeem"}, charge("a", 647)}, []string{"duplicate effect"}},
-		"no payment":            {completed, nil, []string{"lost payment"}},
-		"refunded completion":   {completed, []entry{payment, refund}, []string{"lost payment"}},
-		"no refund":             {canceled, []entry{payment}, []string{"lost refund"}},
-		"refund of another key": {canceled, []entry{payment, refundOf("b")}, []string{"lost refund"}},
-		"ignored shipment":      {shipped, []entry{payment, refund}, []string{"false timeout"}},
-		"ignored approval":      {expired, nil, []string{"false timeout"}},
-		"early failure":         {evidence{status: apiv1.Execution_FAILED}, nil, []string{"undecided failure"}},
-		"open order":            {evidence{status: apiv1.Execution_RUNNING}, nil, []string{"dead end"}},
-		"repaired stall":        {stalled, []entry{payment}, []string{"needless stall"}},
-		"early completion":      {unshipped, []entry{payment}, []string{"skipped wait"}},
-		"two faults":            {canceled, []entry{charge("a", 0)}, []string{"wrong amount", "lost refund"}},
+		"missing discount":        {completed, []entry{charge("a", 1047)}, []string{"wrong amount"}},
+		"ignored coupon":          {completed, []entry{redeem, payment}, []string{"wrong amount"}},
+		"second key":              {completed, []entry{payment, charge("b", 747)}, []string{"duplicate payment"}},
+		"second coupon":           {completed, []entry{redeem, {Operation: "redeem"}, charge("a", 647)}, []string{"duplicate effect"}},
+		"no payment":              {completed, nil, []string{"lost payment"}},
+		"refunded completion":     {completed, []entry{payment, refund}, []string{"lost payment"}},
+		"no refund":               {canceled, []entry{payment}, []string{"lost refund"}},
+		"refund of another key":   {canceled, []entry{payment, refundOf("b")}, []string{"lost refund"}},
+		"ignored shipment":        {shipped, []entry{payment, refund}, []string{"false timeout"}},
+		"ignored approval":        {expired, nil, []string{"false timeout"}},
+		"early failure":           {evidence{status: apiv1.Execution_FAILED}, nil, []string{"undecided failure"}},
+		"open order":              {evidence{status: apiv1.Execution_RUNNING}, nil, []string{"dead end"}},
+		"repaired stall":          {stalled, []entry{payment}, []string{"needless stall"}},
+		"early completion":        {unshipped, []entry{payment}, []string{"skipped wait"}},
+		"step of another service": {completed, []entry{payment, {Operation: "notify", Service: tickets}}, []string{foreignCode}},
+		"two faults":              {canceled, []entry{charge("a", 0)}, []string{"wrong amount", "lost refund"}},
 	} {
+		for i := range c.ledger {
+			c.ledger[i].Service = cmp.Or(c.ledger[i].Service, shop)
+		}
 		c.order.total, c.order.ledger = 1000, c.ledger
 		var got []string
 		for _, err := range c.order.violations() {

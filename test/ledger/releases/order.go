@@ -55,7 +55,7 @@ func (x *order) timer(kinds ...string) time.Time {
 
 // advance sends the events that an order needs to reach a stage. Pawl buffers the signals of an order that is stuck.
 func (o *operator) advance(ctx context.Context, x *order, target stage) {
-	if x.stage == target {
+	if x.stage >= target {
 		return
 	}
 	if x.stage == absent {

@@ -10,7 +10,7 @@ import (
 	"github.com/pawlhq/pawl/test/ledger/expected"
 )
 
-// evaluate checks each order. It records one outcome for each distinct rule and feature, or one without an error.
+// evaluate checks each order. It records one outcome for each violated rule, or one without an error.
 func (o *operator) evaluate() {
 	base, seen := expected.Outcome{Script: o.script, Seed: o.seed, Report: strings.Join(o.history, "\n")}, map[string]bool{}
 	for _, x := range o.orders {
@@ -21,54 +21,31 @@ func (o *operator) evaluate() {
 		}
 		for _, err := range violations {
 			outcome := base
-			outcome.Err, outcome.Features = err, o.features(x)
+			outcome.Err = err
 			outcome.Report += fmt.Sprintf("\n%s (%s, %s, %s) has sent these requests:", x.name, x.before, x.after, x.ending)
 			for _, e := range slices.Compact(slices.Clone(x.ledger)) {
 				outcome.Report += fmt.Sprintf("\n%+v", e)
 			}
 			v, _ := errors.AsType[*expected.Violation](err)
-			if key := fmt.Sprint(v.Rule, outcome.Features); !seen[key] {
-				seen[key], o.outcomes = true, append(o.outcomes, outcome)
+			if !seen[v.Rule] {
+				seen[v.Rule], o.outcomes = true, append(o.outcomes, outcome)
 			}
+		}
+	}
+	if err := checkServices(o.ticketLedger, tickets); err != nil {
+		outcome := base
+		outcome.Err = err
+		o.outcomes = append(o.outcomes, outcome)
+	}
+	if o.omitsNames {
+		if o.outcomes = nil; !seen[foreignCode] {
+			base.Err = errors.New("the oracle has found no foreign code, although the applications have no names")
 		}
 	}
 	if o.outcomes == nil {
 		o.outcomes = []expected.Outcome{base}
 	}
 }
-
-// features returns the properties of an order that the expected failures refer to. Delete a feature with its entry.
-func (o *operator) features(x *order) (list []string) {
-	add := func(feature string, applies bool) {
-		if applies {
-			list = append(list, feature)
-		}
-	}
-	charges := x.effects("charge")
-	paidOnly := func(cents int) bool { return len(charges) == 1 && charges[0].Cents == cents }
-	switch o.change {
-	case "rename-result":
-		add("payment without the renamed field of a result", o.rollout != pinned && paidOnly(x.price()+discount))
-	case "rename-signal":
-		add("payment without the renamed field of a signal", x.before < charging && o.mayRunNewCode(x) && paidOnly(x.price()-tip))
-	case "rename-argument":
-		add("payment without the renamed field of an argument", paidOnly(0) && charges[0].Version == newCode)
-	case "add-argument":
-		add("payment by an old worker without the new argument", !o.usesBuilds() && paidOnly(x.price()+coupon) && charges[0].Version == oldCode)
-	case "add-default-argument":
-		add("recorded call without a new optional field", !o.usesBuilds() && strings.Contains(x.needlessStall, "other arguments"))
-	case "require-signal-field":
-		add("signal without a newly required field", o.mayRunNewCode(x) && x.shipped && paidOnly(x.price()))
-	case "move-step":
-		add("payment through a moved step", x.before < charging && o.mayRunNewCode(x) && x.effects("refund") == nil)
-	}
-	build, _, _ := strings.Cut(x.obstacle().GetQueue(), ":")
-	add("remote retry on a replaced build", o.deployed[build].Service == billing && build != o.current[billing].String())
-	return list
-}
-
-// mayRunNewCode reports whether an order is not pinned to the old build.
-func (o *operator) mayRunNewCode(x *order) bool { return o.rollout != pinned || x.before == absent }
 
 func (o *operator) cover(name string, occurred bool) {
 	if occurred {
@@ -85,6 +62,8 @@ func (o *operator) coverOrder(x *order) {
 		o.cover("repeat after a lost reply", moved && x.losesReply)
 		o.cover("refund after a cancellation", x.canceled)
 		o.cover("refund after a timeout", x.overdue && !x.shipped)
+		o.cover("refund of a moved step", o.change == moveStep && x.status != apiv1.Execution_COMPLETED && charge.Service == billing)
+		o.cover("payment after its program was named", o.rollout == naming && x.before == charging && moved)
 		o.cover("coupon", x.effects("redeem") != nil)
 	}
 }

@@ -9,10 +9,13 @@ import (
 const (
 	shop    = "shop"
 	billing = "billing"
+	// tickets is an unrelated service. It shares the library function record and the names of its steps with shop.
+	tickets = "tickets"
 )
 
 // The versions of a change. README.md describes them.
 const (
+	privateCode    = "private"
 	oldCode        = "old"
 	newCode        = "new"
 	guardedCode    = "guarded"
@@ -28,6 +31,8 @@ type release struct {
 	// Dropped is the option of the function, and Was is the option of the payment step.
 	Dropped []string `json:"dropped,omitempty"`
 	Was     []string `json:"was,omitempty"`
+	// Library makes shop call the library function record.
+	Library bool `json:"library,omitempty"`
 }
 
 // String returns a name that is unique within a scenario, and valid for a build.
@@ -60,6 +65,9 @@ type pair struct {
 	edits []edit
 }
 
+// moveStep is the change that needs several deployments; see operator.prepareMove.
+const moveStep = "move-step"
+
 // pairs lists all changes. Their order decides which scenarios of the release gate have a rollback.
 var pairs = [...]pair{
 	{change: "rename-input", breaksSenders: true, edits: []edit{declareBoth}},
@@ -71,7 +79,7 @@ var pairs = [...]pair{
 	{change: "rename-step", edits: []edit{addWas, serve}},
 	{change: "replace-step", edits: []edit{addGuard, dropReplaced, deployNewer, serve}},
 	{change: "require-signal-field", breaksSenders: true, fix: compatibleCode},
-	{change: "move-step", hasBilling: true},
+	{change: moveStep, hasBilling: true, harmless: true},
 	{change: "reorder-steps", edits: []edit{addGuard, deployNewer}},
 	{change: "remove-argument", edits: []edit{restore}},
 	{change: "replace-step", guarded: true, harmless: true, edits: []edit{dropReplaced, deployNewer, serve}},

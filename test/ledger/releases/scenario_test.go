@@ -23,7 +23,7 @@ func TestGateDeploysEachPairWithEachRollout(t *testing.T) {
 		s := generate(i + 1)
 		seeds, seen[fmt.Sprint(s.change, s.guarded, s.rollout)] = append(seeds, s.seed), true
 	}
-	if want := len(pairs) * len(rollouts); len(seen) != want {
+	if want := len(pairs) * (len(basicRollouts) + len(namedRollouts)); len(seen) != want {
 		t.Errorf("the gate has %d distinct deployments, want %d", len(seen), want)
 	}
 	if all, fewer := hasGateScenarios(seeds), hasGateScenarios(seeds[1:]); !all || fewer {

@@ -22,6 +22,7 @@ type command struct {
 type release struct {
 	Service, Change, Version string
 	Dropped, Was             []string
+	Library                  bool
 }
 
 func main() {
@@ -55,9 +56,12 @@ func serve(ctx context.Context, c command) error {
 	// The test limits the wait for a shutdown, so the drain timeout must not expire first.
 	w := pawl.NewWorker(client, pawl.WithName(c.Worker), pawl.WithBuild(c.Build), pawl.WithKeepTime(0), pawl.WithDrainTimeout(time.Hour))
 	p := &program{release: *c.Release, bank: c.Bank, worker: w}
-	if p.Service == "billing" {
+	switch p.Service {
+	case "billing":
 		p.declareBilling()
-	} else {
+	case "tickets":
+		p.declareTickets()
+	default:
 		p.declareShop()
 	}
 	return w.Run(ctx)

@@ -35,7 +35,7 @@ func (p *program) hasNotes() bool { return p.is("add-fields", "new") || p.is("re
 func (p *program) declareBilling() {
 	switch {
 	case p.Change == "move-step":
-		declareCharge[payment](p, "bill", pawl.Shared())
+		p.declareBill(pawl.Shared())
 	case p.is("fix-remote-step", "old"):
 		p.worker.Add(pawl.NewStep("authorize", func(context.Context, payment) (int, error) { return 0, errors.New("the step has a typo") }))
 	case p.is("fix-remote-step", "new"):
@@ -47,6 +47,32 @@ func (p *program) declareBilling() {
 	default:
 		declareStep[payment](p, "collect", "charge")
 	}
+}
+
+// declareTickets declares an unrelated service, whose steps have the same names as those of shop.
+func (p *program) declareTickets() {
+	record, notify := p.declareLibrary(), declareStep[reference](p, "notify", "notify")
+	declareCharge[payment](p, "charge")
+	declareStep[reference](p, "quote", "quote")
+	declareStep[reference](p, "reserve", "reserve")
+	p.worker.Add(pawl.NewDurable("ticket", func(c *pawl.Context, in reference) (int, error) {
+		record.Go(c, in).Must()
+		return notify.Call(c, in)
+	}))
+}
+
+// declareLibrary declares the function that shop and tickets have in common. It calls each service's own step.
+func (p *program) declareLibrary() *pawl.Function[reference, int] {
+	updateStatus := declareStep[reference](p, "update_status", "record")
+	record := pawl.NewDurable("record", func(c *pawl.Context, in reference) (int, error) { return updateStatus.Call(c, in) })
+	p.worker.Add(record)
+	return record
+}
+
+// declareBill declares the step that moves to billing, and its compensation.
+func (p *program) declareBill(opts ...pawl.StepOption) *pawl.Step[payment, int] {
+	refund := declareStep[payment](p, "refund_bill", "refund", opts...)
+	return declareStep[payment](p, "bill", "charge", append(opts, pawl.CompensatedBy(refund))...)
 }
 
 func (p *program) declareShop() {
@@ -63,8 +89,15 @@ func (p *program) declareShop() {
 func declareCheckout[In orderPayload](p *program) {
 	price, approved, purchase, shipped := p.quote(), p.approval(), p.purchase(), p.shipment()
 	notify := declareStep[reference](p, "notify", "notify")
+	var record *pawl.Function[reference, int]
+	if p.Library {
+		record = p.declareLibrary()
+	}
 	p.worker.Add(pawl.NewDurable("checkout", func(c *pawl.Context, in In) (int, error) {
 		ref := reference{in.id()}
+		if record != nil {
+			record.Go(c, ref).Must()
+		}
 		cents := price(c, ref)
 		tip, err := approved(c)
 		if err != nil {
@@ -146,10 +179,12 @@ func (p *program) charge() block {
 		return call(declareCharge[payment](p, "pay"))
 	case p.Change == "replace-step" && p.Version != "old":
 		return p.branch(call(declareCharge[payment](p, "charge")), call(declareCharge[payment](p, "pay")))
+	case p.is("move-step", "private"):
+		return call(p.declareBill())
 	case p.is("move-step", "old"):
-		return call(declareCharge[payment](p, "bill", pawl.Shared()))
-	case p.is("move-step", "new"):
-		return call(pawl.RemoteStep[payment, int]("bill")) // This declaration must follow the recipe in docs/services.md.
+		return call(p.declareBill(pawl.Shared()))
+	case p.is("move-step", "new"): // These declarations must follow the recipe in docs/services.md.
+		return call(pawl.RemoteStep[payment, int]("bill", pawl.CompensatedBy(pawl.RemoteStep[payment, int]("refund_bill"))))
 	case p.Change == "rename-argument":
 		refund := declareStep[payment](p, "refund", "refund")
 		return sequence(func(c *pawl.Context, in payment) { pawl.Compensate(c, refund, in) }, call(pawl.RemoteStep[payment, int]("collect")))
@@ -202,13 +237,13 @@ func declareQuote[Out payload](p *program, convert func(quote) Out) func(*pawl.C
 	return func(c *pawl.Context, in reference) int { return step.Must(c, in).cents() }
 }
 
-func declareCharge[In orderPayload](p *program, name string, opts ...pawl.StepOption) *pawl.Step[In, int] {
+func declareCharge[In orderPayload](p *program, name string) *pawl.Step[In, int] {
 	refund, declared := p.refund.(*pawl.Step[In, int])
 	if !declared {
-		refund = declareStep[In](p, "refund", "refund", opts...)
+		refund = declareStep[In](p, "refund", "refund")
 		p.refund = refund
 	}
-	return declareStep[In](p, name, "charge", append(opts, pawl.CompensatedBy(refund), pawl.Was(p.Was...))...)
+	return declareStep[In](p, name, "charge", pawl.CompensatedBy(refund), pawl.Was(p.Was...))
 }
 
 // declareStep declares a step that performs an operation at the bank. The step returns the redeemed coupon, or 0.
@@ -224,7 +259,7 @@ func declareStep[In orderPayload](p *program, name, operation string, opts ...pa
 func (p *program) callBank(ctx context.Context, operation string, in orderPayload) (r reply, err error) {
 	a, _ := pawl.AttemptOf(ctx)
 	body, err := json.Marshal(map[string]any{"operation": operation, "order": in.id(), "cents": in.cents(),
-		"key": a.IdempotencyKey, "compensatedKey": a.CompensatedKey, "version": p.Version})
+		"key": a.IdempotencyKey, "compensatedKey": a.CompensatedKey, "service": p.Service, "version": p.Version})
 	if err != nil {
 		return r, err
 	}

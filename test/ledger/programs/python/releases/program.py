@@ -32,15 +32,40 @@ class Program:
     version: str
     dropped: list[str] = field(default_factory=list)
     was: list[str] = field(default_factory=list)
+    library: bool = False
     steps: dict[str, Any] = field(default_factory=dict)
 
     def declare(self) -> list[Any]:
-        return self.billing() if self.service == "billing" else self.shop()
+        return {"shop": self.shop, "billing": self.billing, "tickets": self.tickets}[self.service]()
+
+    def tickets(self) -> list[Any]:
+        """Declares an unrelated service, whose steps have the same names as those of shop."""
+        record, notify = self.record(), self.step("notify", "notify", Reference)
+        self.charge_step("charge")
+        self.step("quote", "quote", Reference)
+        self.step("reserve", "reserve", Reference)
+
+        @pawl.durable
+        def ticket(request: Reference) -> None:
+            record(request)
+            notify(request)
+
+        return [ticket, record, *self.steps.values()]
+
+    def record(self) -> Any:
+        """Declares the function that shop and tickets have in common. It calls each service's own step."""
+        update_status = self.step("update_status", "record", Reference)
+
+        @pawl.durable
+        def record(request: Reference) -> None:
+            update_status(request)
+
+        return record
 
     def billing(self) -> list[Any]:
         match self.change, self.version:
             case "move-step", _:
-                self.charge_step("bill", shared=True)
+                self.bill_step(shared=True)
             case "fix-remote-step", "old":
 
                 @pawl.step
@@ -59,6 +84,7 @@ class Program:
         approved = pawl.Signal("approved", self.type_of(Approval))
         shipped = pawl.Signal("shipped", self.type_of(Shipment))
         purchase, notify = self.purchase(), self.effect("notify")
+        library = [self.record()] if self.library else []
 
         @pawl.step
         def quote(request: Reference) -> quote_type:
@@ -68,6 +94,8 @@ class Program:
 
         @pawl.durable(dropped=self.dropped)
         def checkout(cart: order_type) -> None:
+            for record in library:
+                record(Reference(order=cart.order))
             price = quote(Reference(order=cart.order))
             approval = approved.wait(timeout=SIGNAL_TIMEOUT)
             payment = payment_type(order=cart.order, cents=price.value() + cart.value() + approval.value())
@@ -75,7 +103,7 @@ class Program:
             shipped.wait(timeout=SIGNAL_TIMEOUT)
             notify(payment)
 
-        return [checkout, quote, *self.steps.values()]
+        return [checkout, quote, *library, *self.steps.values()]
 
     def purchase(self) -> Block:
         """Declares the steps between the two signals."""
@@ -105,10 +133,10 @@ class Program:
                 return self.charge_step("pay")
             case "replace-step", "guarded" | "reverted":
                 return self.branch(self.charge_step("charge"), self.charge_step("pay"))
-            case "move-step", "old":
-                return self.charge_step("bill", shared=True)
-            case "move-step", "new":
-                bill = pawl.remote_step("bill", int)  # This declaration must follow the recipe in docs/services.md.
+            case "move-step", "private" | "old":
+                return self.bill_step(shared=self.version == "old")
+            case "move-step", "new":  # These declarations must follow the recipe in docs/services.md.
+                bill = pawl.remote_step("bill", int, compensation=pawl.remote_step("refund_bill", int))
                 return lambda payment: bill(request=payment)
             case "rename-argument", _:
                 refund, collect = self.step("refund", "refund", Payment), pawl.remote_step("collect", int)
@@ -128,9 +156,14 @@ class Program:
         step = self.step(name, name, Reference)
         return lambda payment: step(Reference(order=payment.order))
 
-    def charge_step(self, name: str, shared: bool = False) -> Block:
-        refund = self.steps.get("refund") or self.step("refund", "refund", Payment, shared=shared)
-        return self.step(name, "charge", Payment, compensation=refund, was=self.was, shared=shared)
+    def charge_step(self, name: str) -> Block:
+        refund = self.steps.get("refund") or self.step("refund", "refund", Payment)
+        return self.step(name, "charge", Payment, compensation=refund, was=self.was)
+
+    def bill_step(self, shared: bool) -> Block:
+        """Declares the step that moves to billing, and its compensation."""
+        refund = self.step("refund_bill", "refund", Payment, shared=shared)
+        return self.step("bill", "charge", Payment, compensation=refund, shared=shared)
 
     def step(self, name: str, operation: str, original: type, **options: Any) -> Any:
         """Declares a step that performs an operation at the bank. The step returns the redeemed coupon, or 0."""
@@ -149,7 +182,7 @@ class Program:
     def call_bank(self, operation: str, request: Reference) -> dict[str, int]:
         attempt = pawl.attempt()
         body = {"operation": operation, "order": request.order, "cents": request.value(), "version": self.version}
-        body.update(key=attempt.idempotency_key, compensatedKey=attempt.compensated_key)
+        body.update(key=attempt.idempotency_key, compensatedKey=attempt.compensated_key, service=self.service)
         with contextlib.closing(http.client.HTTPConnection(self.bank)) as connection:
             connection.request("POST", "/", json.dumps(body).encode())
             response = connection.getresponse()

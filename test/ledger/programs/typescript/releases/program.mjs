@@ -5,7 +5,8 @@ import * as pawl from '../../../../../sdk/typescript/dist/esm/index.js'
 import { amountOf, schemasOf } from './payloads.mjs'
 
 /**
- * @typedef {{ service: string, change: string, version: string, dropped?: string[], was?: string[] }} Release
+ * @typedef {{ dropped?: string[], was?: string[], library?: boolean }} ReleaseOptions
+ * @typedef {{ service: string, change: string, version: string } & ReleaseOptions} Release
  * @typedef {(payment: { order: string, cents: number }) => unknown} Block A part of the function checkout.
  */
 
@@ -36,7 +37,28 @@ export class Program {
 
   /** @returns {pawl.Declaration[]} */
   declare() {
+    if (this.release.service === 'tickets') return this.tickets()
     return this.release.service === 'billing' ? this.billing() : this.shop()
+  }
+
+  /** @returns {pawl.Declaration[]} An unrelated service, whose steps have the same names as those of shop. */
+  tickets() {
+    const record = this.record()
+    const notify = this.effect('notify')
+    this.chargeStep('charge')
+    this.effect('quote')
+    this.effect('reserve')
+    const ticket = pawl.durableFn('ticket', { input: this.schemas.Reference }, async (request) => {
+      await record(request)
+      await notify(request)
+    })
+    return [ticket, record, ...this.steps.values()]
+  }
+
+  /** @returns {pawl.Fn} The function that shop and tickets have in common. It calls each service's own step. */
+  record() {
+    const updateStatus = this.step('update_status', 'record', { input: this.schemas.Reference })
+    return pawl.durableFn('record', { input: this.schemas.Reference }, (request) => updateStatus(request))
   }
 
   /** @returns {pawl.Declaration[]} */
@@ -45,7 +67,7 @@ export class Program {
     if (this.variant === 'fix-remote-step old') {
       return [pawl.step('authorize', { input }, () => Promise.reject(new ReferenceError('the step has a typo')))]
     }
-    if (this.release.change === 'move-step') this.chargeStep('bill', true)
+    if (this.release.change === 'move-step') this.billStep(true)
     else if (this.variant === 'fix-remote-step new') this.step('authorize', 'reserve', { input })
     else this.step('collect', 'charge', { input })
     return [...this.steps.values()]
@@ -58,12 +80,14 @@ export class Program {
     const shipped = pawl.signal('shipped', { schema: Shipment })
     const purchase = this.purchase()
     const notify = this.effect('notify')
+    const library = this.release.library ? [this.record()] : []
     const quote = pawl.step('quote', { input: Reference, output: Quote }, async ({ order }) => {
       const { total, discount } = await this.callBank('quote', order, 0)
       // The schema keeps only the fields that it declares.
       return Quote.parse({ total, discount, rebate: discount, note: 'sale' })
     })
     const checkout = pawl.durableFn('checkout', { input: Order, dropped: this.release.dropped }, async (cart) => {
+      for (const record of library) await record({ order: cart.order })
       const price = await quote({ order: cart.order })
       const tip = amountOf(Approval, await approved.wait({ timeout }), 'tip', 'gratuity')
       const discount = amountOf(Quote, price, 'discount', 'rebate')
@@ -73,7 +97,7 @@ export class Program {
       await shipped.wait({ timeout })
       await notify(payment)
     })
-    return [checkout, quote, ...this.steps.values()]
+    return [checkout, quote, ...library, ...this.steps.values()]
   }
 
   /** @returns {Block} The steps between the two signals. */
@@ -112,10 +136,13 @@ export class Program {
       case 'replace-step guarded':
       case 'replace-step reverted':
         return this.branch(this.chargeStep('charge'), this.chargeStep('pay'))
+      case 'move-step private':
+        return this.billStep(false)
       case 'move-step old':
-        return this.chargeStep('bill', true)
+        return this.billStep(true)
       case 'move-step new':
-        return pawl.remoteStep('bill') // This declaration must follow the recipe in docs/services.md.
+        // These declarations must follow the recipe in docs/services.md.
+        return pawl.remoteStep('bill', { compensation: pawl.remoteStep('refund_bill') })
       case 'rename-argument old': {
         const refund = this.step('refund', 'refund', { input: this.schemas.Payment })
         return sequence((payment) => pawl.compensate(refund, payment), pawl.remoteStep('collect'))
@@ -143,11 +170,22 @@ export class Program {
     return ({ order }) => step({ order })
   }
 
-  /** @type {(name: string, shared?: boolean) => Block} */
-  chargeStep(name, shared = false) {
+  /** @type {(name: string) => Block} */
+  chargeStep(name) {
     const input = this.schemas.Payment
-    const compensation = this.steps.get('refund') ?? this.step('refund', 'refund', { input, shared })
-    return this.step(name, 'charge', { input, shared, compensation, was: this.release.was })
+    const compensation = this.steps.get('refund') ?? this.step('refund', 'refund', { input })
+    return this.step(name, 'charge', { input, compensation, was: this.release.was })
+  }
+
+  /**
+   * Declares the step that moves to billing, and its compensation.
+   *
+   * @type {(shared: boolean) => Block}
+   */
+  billStep(shared) {
+    const input = this.schemas.Payment
+    const compensation = this.step('refund_bill', 'refund', { input, shared })
+    return this.step('bill', 'charge', { input, shared, compensation })
   }
 
   /**
@@ -167,10 +205,11 @@ export class Program {
   /** @type {(operation: string, order: string, cents: number) => Promise<Record<string, number>>} */
   async callBank(operation, order, cents) {
     const { idempotencyKey: key, compensatedKey } = pawl.attempt()
+    const { service, version } = this.release
     const response = await new Promise((resolve, reject) => {
       request(`http://${this.bank}`, { method: 'POST' }, resolve)
         .on('error', reject)
-        .end(JSON.stringify({ operation, order, cents, key, compensatedKey, version: this.release.version }))
+        .end(JSON.stringify({ operation, order, cents, key, compensatedKey, service, version }))
     })
     const body = await text(response)
     if (response.statusCode !== 200) throw new Error('the bank is unavailable')
