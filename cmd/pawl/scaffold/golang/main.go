@@ -9,7 +9,8 @@ import (
 )
 
 func main() {
-	if err := pawl.Serve(context.Background()); err != nil {
+	// The name keeps other applications from running these steps.
+	if err := pawl.Serve(context.Background(), pawl.WithBuild("{{application}}")); err != nil {
 		log.Fatal(err)
 	}
 }
