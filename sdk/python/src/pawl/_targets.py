@@ -712,7 +712,9 @@ class Remote(Target[..., T]):
         call = super()._new_call(branch, args, kwargs)
         if (undo := self._compensation) is not None:
             call.compensated_by = undo.name
-            call.refusal = call.refusal or undo._refusal() or compensation_problem(self.name, undo, call.input)
+            if isinstance(undo, Step) and undo._method is not None:
+                call.refusal = call.refusal or undo._refusal()
+            call.refusal = call.refusal or compensation_problem(self.name, undo, call.input)
         return call
 
 
