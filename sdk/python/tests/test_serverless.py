@@ -37,6 +37,16 @@ def test_a_handler_explains_why_it_starts_no_worker(secret, key, body, age, stat
     assert error in json.loads(response["body"])["error"]
 
 
+def test_a_handler_refuses_a_name_without_an_id() -> None:
+    timestamp = str(int(time.time()))
+    signature = base64.b64encode(hmac.digest(b"key", f"id.{timestamp}.".encode() + WAKE, "sha256")).decode()
+    headers = {"Webhook-Id": "id", "Webhook-Timestamp": timestamp, "Webhook-Signature": f"v1,{signature}"}
+    handler = pawl.lambda_handler(secret="key", build="shop")
+    response = handler({"headers": headers, "body": WAKE.decode()}, SimpleNamespace(get_remaining_time_in_millis=int))
+    assert response["statusCode"] == 500
+    assert "needs a build with an id, but has 'shop'" in json.loads(response["body"])["error"]
+
+
 def test_both_handlers_accept_an_unsigned_head_request():
     for event in ({"requestContext": {"http": {"method": "HEAD"}}}, {"httpMethod": "HEAD"}):
         assert pawl.lambda_handler(secret="key")(event, None) == {"statusCode": 200, "body": ""}

@@ -40,3 +40,14 @@ test('both handlers explain why they start no worker', async (t) => {
     }
   }
 })
+
+test('a handler refuses a name without an id', async () => {
+  const timestamp = String(Math.floor(Date.now() / 1000))
+  const signature = createHmac('sha256', 'key').update(`id.${timestamp}.${wake}`).digest('base64')
+  const headers = { 'webhook-id': 'id', 'webhook-timestamp': timestamp, 'webhook-signature': `v1,${signature}` }
+  const logger = { ...console, warn: () => {} }
+  const handle = pawl.handler({ secret: 'key', logger, build: 'shop', maxDuration: '3s' })
+  const response = await handle(new Request('http://127.0.0.1/', { method: 'POST', headers, body: wake }))
+  assert.equal(response.status, 500)
+  assert.match(await response.text(), /needs a build with an id, but has shop;/)
+})
