@@ -5,4 +5,5 @@ import orders  # noqa: F401
 import pawl
 
 if __name__ == "__main__":
-    pawl.serve()
+    # The name of the application keeps its steps on its own workers. PAWL_BUILD=NAME/ID pins a build of it.
+    pawl.serve(build="{{application}}")

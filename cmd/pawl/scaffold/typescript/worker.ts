@@ -2,4 +2,5 @@
 import { serve } from '@pawlhq/sdk'
 import './orders.js'
 
-await serve()
+// The name of the application keeps its steps on its own workers. PAWL_BUILD=NAME/ID pins a build of it.
+await serve({ build: '{{application}}' })
