@@ -117,6 +117,8 @@ func flagOffers(cmd *cobra.Command, name string) cli.Offers {
 		return cli.FixedOffers(registry.LimitFields...)
 	case "policy rollback --to", "definition rollback --to":
 		return cli.FromCluster(registry.RevisionOffers)
+	case "build promote --release":
+		return cli.FromCluster(registry.DeclaredNameOffers)
 	case "import conductor --only":
 		return cli.FixedOffers(registry.ImportKinds()...)
 	}

@@ -8,11 +8,13 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/internal/apistub"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
 const (
+	stalledQuery = "stalled = true"
 	// The check covers a week, because the server cannot know that somebody has undone a step manually.
 	failedCompensationsQuery = "failedCompensations > 0 AND updateTime > -7d"
 	// maxCounted and maxSearchPages limit one search. A page of a large cluster may be empty.
@@ -25,7 +27,7 @@ const (
 // are part of a support bundle.
 func (r *Report) executions(ctx context.Context, n *node) {
 	for _, check := range []struct{ query, problem, fix string }{
-		{"stalled = true", "stalled functions", "pawl execution list --stalled"},
+		{stalledQuery, "stalled functions", "pawl execution list --stalled"},
 		{"parkedCalls > 0", "parked calls", "pawl task parked list"},
 		{failedCompensationsQuery, "failed compensations in the last 7 days", "pawl execution list 'failedCompensations > 0'"},
 	} {
@@ -36,12 +38,34 @@ func (r *Report) executions(ctx context.Context, n *node) {
 				check.fix = "run `pawl execution list '" + check.query + "'`, and then `pawl execution why ID`: docs/stuck.md"
 			}
 			r.add(Warning, "", check.problem+": "+describeMatches(found), check.fix)
+			if check.query == stalledQuery {
+				r.rollbackAdvice(found.Executions)
+			}
 		case err == nil, connect.CodeOf(err) == connect.CodeInvalidArgument: // an older version lacks the field
 		default:
 			r.addUnchecked(n, "executions", err, "fix this error, and run `pawl doctor` again")
 			return
 		}
 	}
+}
+
+// rollbackAdvice adds advice for the executions that are stalled in code which a deployment can replace. The advice is
+// conditional, because the cluster cannot distinguish a rollback from a bug or another incompatible change.
+func (r *Report) rollbackAdvice(stalled []*apiv1.Execution) {
+	var definitions []string
+	for _, e := range stalled {
+		if e.StalledAt == def.FunctionRef && (e.Build == "" || strings.HasSuffix(e.Build, "/none")) {
+			definitions = append(definitions, e.Definition)
+		}
+	}
+	if len(definitions) == 0 {
+		return
+	}
+	names, _ := distinctNames(definitions)
+	r.Advice = append(r.Advice, Finding{Level: Advice,
+		What: "unpinned executions of " + names + " are stalled in the function's own code; after a rollback, those that ran under the newer code need that code again",
+		Fix: "if you have rolled back, deploy the newer code again, or a fix that keeps its calls, and test it first with the SDK's check; " +
+			"do not replace the executions with new ones, which would repeat their completed steps: docs/changing-code.md#rolling-back"})
 }
 
 // executionsMatching returns the first executions that a query selects, as one page. Counters may provide the number of all.
@@ -73,11 +97,18 @@ func describeMatches(found *apiv1.ListExecutionsResponse) string {
 	if found.Next != "" && found.Total < 0 {
 		total = "at least " + total
 	}
+	names, complete := distinctNames(definitions)
+	if complete && int(found.Total) > len(definitions) {
+		return fmt.Sprintf("%s, the newest of %s", total, names)
+	}
+	return fmt.Sprintf("%s of %s", total, names)
+}
+
+// distinctNames lists the first few definitions in sorted order, and reports whether the list has all of them.
+func distinctNames(definitions []string) (text string, complete bool) {
 	names := slices.Compact(slices.Sorted(slices.Values(definitions)))
 	if len(names) > maxNamedDefinitions {
-		names = append(names[:maxNamedDefinitions], "and others")
-	} else if int(found.Total) > len(definitions) {
-		return fmt.Sprintf("%s, the newest of %s", total, strings.Join(names, ", "))
+		return strings.Join(names[:maxNamedDefinitions], ", ") + ", and others", false
 	}
-	return fmt.Sprintf("%s of %s", total, strings.Join(names, ", "))
+	return strings.Join(names, ", "), true
 }

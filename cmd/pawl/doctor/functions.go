@@ -77,7 +77,8 @@ func (c *functionCheck) rollback(ctx context.Context, highest *apiv1.Definition,
 			return err
 		}
 		c.report.add(Warning, "", fmt.Sprintf("function %s: starts by name wait for version %d, but workers serve version %d", highest.Name, highest.Version, lower[i]),
-			fmt.Sprintf("start a worker for version %d, or delete that version after a rollback: docs/functions.md#rolling-back", highest.Version))
+			fmt.Sprintf("start a worker for version %d; or, after a rollback, or if a client such as a CI job has registered it by starting it, "+
+				"run `pawl definition delete %s --version %[1]d`: docs/functions.md#rolling-back", highest.Version, highest.Name))
 	}
 	return nil
 }

@@ -7,7 +7,8 @@ import (
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
-const clashFix = "rename one of the steps, or add the step option shared if they are the same code: docs/services.md#where-a-step-runs"
+const clashFix = "name each application with PAWL_BUILD=NAME, rename one of the steps, or add the step option shared if they are the same code: " +
+	"docs/services.md#naming-an-application"
 
 // stepClashes reports the steps with which one program can affect another. An equal name alone is harmless.
 // A clash is only advice, because the programs may share the code of the step.
@@ -48,12 +49,13 @@ func (r *Report) nameConflicts(conflicts []*apiv1.NameConflict) {
 		case "entity type":
 			what, fix = what+", so their methods change the same states", "unless that is intended, "+fix
 		case "step":
-			what += "; its jobs, JSON tasks and remote calls go only to the first"
+			what += "; each runs its own step, even through a remote declaration; " +
+				"jobs, JSON tasks and the remote calls of other programs go only to the first"
 			if c.Build != "" {
 				fix += fmt.Sprintf(`, or transfer that work with "pawl build promote %s --take"`, c.Build)
 			}
 		default:
-			what += "; its new executions go only to the first"
+			what += "; starts by clients and triggers go only to the first"
 		}
 		r.Advice = append(r.Advice, Finding{Level: Advice, What: what, Fix: fix + ": docs/builds.md#owners"})
 	}

@@ -21,7 +21,9 @@ func TestClashesOfStepsAreOnlyAdvice(t *testing.T) {
 		var got string
 		r.stepClashes([]*apiv1.StepClash{clash})
 		for _, f := range r.Advice {
-			got += f.What
+			if got += f.What; !strings.Contains(f.Fix, "docs/services.md#naming-an-application") {
+				t.Errorf("%v: got %q, want the advice to name the applications", clash, f.Fix)
+			}
 		}
 		if len(r.Findings) > 0 || (got == "") != (want == "") || !strings.Contains(got, want) {
 			t.Errorf("%v: got %+v, want only advice with %q", clash, r, want)

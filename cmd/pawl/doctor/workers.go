@@ -17,8 +17,8 @@ import (
 // minSilence allows for the precision of the Date header. A node reports the current time for a responsive worker.
 const minSilence = 2 * time.Second
 
-// workers adds findings for the workers that are connected, but do not respond or cannot start tasks, and for steps
-// that clash. It returns the workers.
+// workers adds findings for the workers that are connected, but do not respond or cannot start tasks, and advice about
+// the names that programs declare. It returns the workers.
 func (r *Report) workers(ctx context.Context, n *node) []*apiv1.Worker {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -37,6 +37,9 @@ func (r *Report) workers(ctx context.Context, n *node) []*apiv1.Worker {
 	r.silentWorkers(res.Workers, now)
 	r.stepClashes(res.Clashes)
 	r.nameConflicts(res.Conflicts)
+	for _, a := range res.Advice {
+		r.Advice = append(r.Advice, Finding{Level: Advice, What: a.Problem, Fix: a.Remedy})
+	}
 	for _, w := range res.Workers {
 		r.stuckWorker(w)
 	}

@@ -19,7 +19,12 @@ const (
 	WhyBlockingStep     = "blocking_step"     // a completed step keeps a keyed call from replacing the execution
 	WhyPreventedCalls   = "prevented_calls"   // a final cancellation has kept calls from running
 	WhyCaughtCancel     = "caught_cancel"     // the function has continued after a cancellation
+
+	WhyMissingCompensation = "missing_compensation" // a remote call lacks the compensation that its step's owner declares
 )
+
+// IsApplicationName reports whether the name of a build has no id, and so can only refer to a named application.
+func IsApplicationName(build string) bool { return build != "" && !strings.Contains(build, "/") }
 
 // IsExecutionID reports whether text has the form of a complete execution id or task id.
 func IsExecutionID(text string) bool {

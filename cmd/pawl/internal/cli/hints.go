@@ -237,7 +237,8 @@ func (h *Hints) ofWaiting(res *apiv1.ExplainExecutionResponse) {
 	}
 	for _, r := range res.Reasons {
 		switch {
-		case r.Remedy != nil, IsForwardOnlyBackoff(r), r.Kind == WhyRemainingEffects, r.Kind == WhyEarlierError, r.Kind == WhyCaughtCancel:
+		case r.Remedy != nil, IsForwardOnlyBackoff(r), r.Kind == WhyRemainingEffects, r.Kind == WhyEarlierError, r.Kind == WhyCaughtCancel,
+			r.Kind == WhyMissingCompensation:
 		case r.Kind == WhyPreventedCalls:
 			h.Add("execution history", id)
 		case r.Kind == WhyUnreadableSignal:

@@ -11,6 +11,8 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
 // PrintJSON prints one value as JSON, on one line. A message is printed as the API writes
@@ -24,6 +26,9 @@ func PrintJSON(cmd *cobra.Command, v any) error {
 		var same bytes.Buffer // protojson varies its spaces from build to build
 		if err == nil && json.Compact(&same, line) == nil {
 			line, err = withObjects(m.ProtoReflect().Descriptor(), same.Bytes())
+		}
+		if _, ok := m.(*apiv1.ListBuildsResponse); ok { // A cluster without named applications keeps its released output.
+			line = bytes.Replace(line, []byte(`,"applications":[]`), nil, 1)
 		}
 	} else {
 		line, err = PlainJSON(v)

@@ -40,7 +40,8 @@ new executions. OPEN counts open executions, and TASKS the open tasks in the
 build's queues. FAILED and MEAN are the failure rate and the mean duration of
 its finished executions since the latest canary began. PARKED counts the open
 executions with a parked call, and STALLED the other stalled ones.
-APPLICATION/none stands for the workers without a build.`,
+APPLICATION/none stands for the workers without a build. Named applications
+follow, with the names that they do not own or serve.`,
 		Example: "  pawl build list\n  pawl build list shop -o json", Args: cli.WantArgs(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return callBuilds(g, cmd, func(ctx context.Context, c *pawl.Client) error {
@@ -50,17 +51,31 @@ APPLICATION/none stands for the workers without a build.`,
 					return err
 				case g.JSON():
 					return cli.PrintJSON(cmd, res)
-				case len(res.Builds) == 0:
+				case len(res.Builds)+len(res.Applications) == 0:
 					fmt.Fprintln(cmd.ErrOrStderr(), "no builds found; start a worker with PAWL_BUILD=APPLICATION/ID")
 				case len(res.Unreached) > 0:
 					fmt.Fprintln(cmd.ErrOrStderr(), "warning: these nodes did not report their workers: "+strings.Join(res.Unreached, ", "))
 				}
-				err = printBuilds(cli.KeepingSelection(cmd, cmd.OutOrStdout()), res.Builds)
+				err = printBuildList(cmd, res)
 				printCanaryWarnings(cmd.ErrOrStderr(), res.Builds)
 				return err
 			})
 		},
 	}
+}
+
+func printBuildList(cmd *cobra.Command, res *apiv1.ListBuildsResponse) error {
+	out := cli.KeepingSelection(cmd, cmd.OutOrStdout())
+	if len(res.Applications) == 0 {
+		return printBuilds(out, res.Builds)
+	}
+	if len(res.Builds) > 0 {
+		if err := printBuilds(out, res.Builds); err != nil {
+			return err
+		}
+		fmt.Fprintln(out)
+	}
+	return printApplications(cmd, res.Applications)
 }
 
 func printBuilds(out io.Writer, builds []*apiv1.Build) error {
@@ -108,6 +123,7 @@ tools. This also ends a canary. To roll back, promote the older build.
 Open executions stay on the build that started them.
 
 With --percent, the build becomes the canary, and no setting changes.
+For a named application, such as shop, pass --take or --release.
 
 The command warns if more of the build's recent executions have failed, stalled
 or parked than on the current build. Use --dry-run to check that first.`,
@@ -130,7 +146,7 @@ or parked than on the current build. Use --dry-run to check that first.`,
 	c.Flags().BoolVar(&req.Force, "force", false, "promote the build even if it lacks workers, has a failing endpoint or removes a name that is in use; that work then waits")
 	c.Flags().BoolVar(&req.SkipWorkerCheck, "skip-worker-check", false, "promote the build even if it lacks workers or has a failing endpoint, but still check for removed names; use it if the workers scale to zero")
 	c.Flags().BoolVar(&req.Take, "take", false, "take over the function and step names that another application or program serves")
-	c.Flags().StringSliceVar(&req.Release, "release", nil, "give these steps or functions back to their former owner, for example after a rollback")
+	c.Flags().StringSliceVar(&req.Release, "release", nil, "give these steps or functions back to their former owner, for example after a rollback; a named application stops declaring them")
 	return cli.WithDryRun(c)
 }
 
@@ -139,6 +155,9 @@ func printPromotion(g *cli.Globals, cmd *cobra.Command, req *apiv1.PromoteBuildR
 		for _, warning := range res.Warnings {
 			fmt.Fprintln(cmd.ErrOrStderr(), "warning: "+cli.InLine(warning))
 		}
+	}
+	if cli.IsApplicationName(req.Name) {
+		return printOwnerChange(g, cmd, req, res)
 	}
 	share := fmt.Sprintf("%d%% of the new executions of %s", req.GetPercent(), res.Build.GetApplication()) + cli.InNamespace(g.Namespace())
 	if req.DryRun {
@@ -153,26 +172,35 @@ func printPromotion(g *cli.Globals, cmd *cobra.Command, req *apiv1.PromoteBuildR
 
 func newBuildDelete(g *cli.Globals) *cobra.Command {
 	return cli.WithDryRun(&cobra.Command{
-		Use: "delete BUILD", Short: "Delete a build that has no open work", Example: "  pawl build delete shop/91c0", Args: cli.WantArgs(1, 1),
+		Use: "delete BUILD", Short: "Delete a named application, or a build that has no open work", Example: "  pawl build delete shop/91c0", Args: cli.WantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return callBuilds(g, cmd, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Builds().Delete(ctx, &apiv1.DeleteBuildRequest{Name: args[0], DryRun: cli.IsDryRun(cmd)})
 				if err != nil {
 					return err
 				}
-				if cli.IsDryRun(cmd) {
-					return cli.PrintDryRun(g, cmd, "delete build "+args[0])
+				planned, done := "delete build "+args[0], "deleted"
+				if cli.IsApplicationName(args[0]) {
+					planned, done = "delete the named application "+args[0], "deleted; unnamed workers, or the owners of its functions, continue its executions"
 				}
-				return cli.PrintResult(g, cmd, res, "deleted")
+				if cli.IsDryRun(cmd) {
+					return cli.PrintDryRun(g, cmd, planned)
+				}
+				return cli.PrintResult(g, cmd, res, done)
 			})
 		},
 	})
 }
 
-// BuildOffers returns the names of the cluster's builds.
-func BuildOffers(ctx context.Context, c *pawl.Client, _ *cli.CompletionRequest) []string {
+// BuildOffers returns the names of the cluster's builds, and of its named applications if the command accepts them.
+func BuildOffers(ctx context.Context, c *pawl.Client, q *cli.CompletionRequest) []string {
 	res, _ := c.Builds().List(ctx, &apiv1.ListBuildsRequest{})
-	return cli.Distinct(res.GetBuilds(), (*apiv1.Build).GetName)
+	names := cli.Distinct(res.GetBuilds(), (*apiv1.Build).GetName)
+	switch cli.PathOf(q.Cmd) {
+	case "build promote", "build delete", "execution upgrade", "execution retry":
+		return append(cli.Distinct(res.GetApplications(), (*apiv1.NamedApplication).GetName), names...)
+	}
+	return names
 }
 
 // callBuilds is like cli.Globals.Call, but first checks that the cluster supports builds. A call of an unknown service would time out.
@@ -207,7 +235,8 @@ executions, for example after a rollback.`,
 			if !cmd.Flag("timeout").Changed && os.Getenv("PAWL_TIMEOUT") == "" {
 				g.Timeout = defaultBuildWait
 			}
-			return callBuilds(g, cmd, func(ctx context.Context, c *pawl.Client) error { return waitForBuild(ctx, g, cmd, c, args[0]) })
+			const reason = "its new workers continue its open work, and there is nothing to wait for"
+			return callPinnedBuild(g, cmd, args[0], reason, func(ctx context.Context, c *pawl.Client) error { return waitForBuild(ctx, g, cmd, c, args[0]) })
 		},
 	}
 }
@@ -280,7 +309,7 @@ The URL must always address this build. Repeat the command to end a backoff.`,
 				return cli.Usagef("max: must be at least 1; use --off to stop waking the build")
 			}
 			req.Name, req.DryRun = args[0], cli.IsDryRun(cmd)
-			return callBuilds(g, cmd, func(ctx context.Context, c *pawl.Client) error {
+			return callPinnedBuild(g, cmd, req.Name, "it cannot have serverless workers", func(ctx context.Context, c *pawl.Client) error {
 				if req.Max == 0 && !off {
 					stored, err := c.Builds().Get(ctx, &apiv1.GetBuildRequest{Name: req.Name})
 					if err != nil && !errors.Is(err, pawl.ErrNotFound) {

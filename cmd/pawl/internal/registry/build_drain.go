@@ -33,6 +33,7 @@ type drain struct {
 	client *pawl.Client
 	plan   *apiv1.DrainPlan
 	source *apiv1.Build
+	target *apiv1.Build
 
 	query, confirm               string
 	replayTimeout, workerTimeout time.Duration
@@ -47,7 +48,8 @@ func newBuildDrain(g *cli.Globals) *cobra.Command {
 step. After a confirmation, the command moves the executions that replay without
 any difference. It lists the others with the reason. A replay cannot check step
 bodies or later code. Replays count as demand, so they start workers that have
-scaled to zero.
+scaled to zero. Executions of other applications move only their remote calls of
+this build's steps, without a replay.
 
 A script must pass --confirm. The exit code is 1 if some executions stay on the
 build, and 4 if the plan is not confirmed. --timeout applies to each request.
@@ -65,7 +67,7 @@ It is safe to interrupt the command and to run it again.`,
 			if err := d.readSavedPlan(); err != nil {
 				return err
 			}
-			return callBuilds(g, cmd, func(_ context.Context, c *pawl.Client) error {
+			return callPinnedBuild(g, cmd, args[0], "its new workers continue its executions, and there is nothing to drain", func(_ context.Context, c *pawl.Client) error {
 				d.client = c
 				err := d.run(cmd.Context())
 				if err != nil && cmd.Context().Err() != nil {
@@ -129,7 +131,11 @@ func (d *drain) run(ctx context.Context) error {
 		err = d.printResult(remaining)
 	}
 	if staying := len(d.plan.Executions) - len(d.withStatus(apiv1.DrainItem_MOVED)); err == nil && (staying > 0 || d.plan.Incomplete) {
-		return &cli.CodedError{Code: cli.ExitFailed, Err: fmt.Errorf("%s still has %s", d.plan.Build, cli.Count(remaining, "open execution"))}
+		relation := "still has"
+		if slices.ContainsFunc(d.plan.Executions, d.onlyCallsSteps) {
+			relation = "is still needed by"
+		}
+		return &cli.CodedError{Code: cli.ExitFailed, Err: fmt.Errorf("%s %s %s", d.plan.Build, relation, cli.Count(remaining, "open execution"))}
 	}
 	if err == nil && d.query == "" && len(d.source.Blockers) > 0 {
 		return &cli.CodedError{Code: cli.ExitFailed, Err: fmt.Errorf("%s is not drained, because %s", d.plan.Build, blockerText(d.source))}
@@ -159,7 +165,7 @@ func (d *drain) checkBuilds(ctx context.Context) error {
 	if d.plan.Target != "" && d.plan.Target != target.Name {
 		return cli.Refusalf(conflict, `the plan is for %s, but %s is now current; run "pawl build drain %s" again`, d.plan.Target, target.Name, d.plan.Build)
 	}
-	d.plan.Target = target.Name
+	d.target, d.plan.Target = target, target.Name
 	return d.checkWorkers(target)
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/pawlhq/pawl/cmd/pawl/internal/cli"
 	"github.com/pawlhq/pawl/cmd/pawl/internal/work"
+	"github.com/pawlhq/pawl/fsm/def"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
@@ -163,8 +164,24 @@ func (d *drain) replayBatch(ctx context.Context, batch []*apiv1.DrainItem) error
 	return cmp.Or(errs...)
 }
 
+// onlyCallsSteps reports whether an execution runs no function or job of the drained application. It is then a JSON
+// workflow, or a function of another application, and only its tasks are on the build.
+func (d *drain) onlyCallsSteps(item *apiv1.DrainItem) bool {
+	isItsQueue := func(queue string) bool {
+		name, _, _ := def.ParseFunctionQueue(queue)
+		return name == item.Definition
+	}
+	return !slices.ContainsFunc([]*apiv1.Build{d.source, d.target}, func(b *apiv1.Build) bool {
+		return slices.ContainsFunc(b.Functions, isItsQueue) || slices.Contains(b.Steps, item.Definition)
+	})
+}
+
 func (d *drain) printPlan(out io.Writer) {
-	fmt.Fprintf(out, "Plan for %s of %s:\n", cli.Count(len(d.plan.Executions), "execution"), d.plan.Build)
+	relation := "of"
+	if slices.ContainsFunc(d.plan.Executions, d.onlyCallsSteps) {
+		relation = "with work on"
+	}
+	fmt.Fprintf(out, "Plan for %s %s %s:\n", cli.Count(len(d.plan.Executions), "execution"), relation, d.plan.Build)
 	d.printGroups(out, "Move to")
 	if len(d.source.GetBlockers()) > 0 {
 		fmt.Fprintln(out, "  In addition, "+blockerText(d.source))
@@ -219,7 +236,7 @@ func (d *drain) printGroups(out io.Writer, move string) {
 		})
 		slices.SortStableFunc(groups, func(a, b []*apiv1.DrainItem) int { return len(b) - len(a) })
 		for _, group := range groups[:min(len(groups), maxDrainGroups)] {
-			printDrainGroup(out, group)
+			d.printGroup(out, group)
 		}
 		if more := len(groups) - maxDrainGroups; more > 0 {
 			fmt.Fprintf(out, "    and %s; -o json lists every execution\n", cli.Count(more, "more group"))
@@ -233,8 +250,12 @@ func (d *drain) printGroups(out io.Writer, move string) {
 	}
 }
 
-func printDrainGroup(out io.Writer, group []*apiv1.DrainItem) {
-	fmt.Fprintf(out, "  %6d × %s\n", len(group), cli.InLine(strings.TrimSuffix(group[0].Definition+": "+group[0].Reason, ": ")))
+func (d *drain) printGroup(out io.Writer, group []*apiv1.DrainItem) {
+	detail := group[0].Reason
+	if detail == "" && d.onlyCallsSteps(group[0]) {
+		detail = "only the calls of steps of " + d.source.Application + ", with the same idempotency keys"
+	}
+	fmt.Fprintf(out, "  %6d × %s\n", len(group), cli.InLine(strings.TrimSuffix(group[0].Definition+": "+detail, ": ")))
 	if group[0].Reason == "" {
 		return
 	}

@@ -110,7 +110,11 @@ func (v verb) command(g *cli.Globals) *cobra.Command {
 	if v.isRepair() {
 		c.Long = strings.TrimSuffix(c.Long, bulkLong) + repairHelp + bulkLong
 		c.Flags().BoolVarP(&s.yes, "yes", "y", false, "do not ask, and behave as in a script; this does not replace --confirm")
-		c.Flags().StringVar(&s.Build, "build", "", "move the executions to this build, without a replay check")
+		target := "build"
+		if v.kind == apiv1.BulkExecutionsRequest_UPGRADE || v.kind == apiv1.BulkExecutionsRequest_RETRY {
+			target = "build or named application"
+		}
+		c.Flags().StringVar(&s.Build, "build", "", "move the executions to this "+target+", without a replay check")
 		c.Flags().StringVar(&s.digest, "confirm", "", "digest of the plan to accept, as printed by --dry-run; the repair is rejected if the plan has changed")
 	}
 	if !v.traceless {
@@ -197,6 +201,11 @@ func (v verb) steerOne(ctx context.Context, g *cli.Globals, cmd *cobra.Command, 
 	if s.DryRun {
 		return cli.PrintResult(g, cmd, res, v.would())
 	}
+	if v.kind == apiv1.BulkExecutionsRequest_CANCEL {
+		var incomplete incompleteCancellations
+		incomplete.check(ctx, c, id)
+		defer incomplete.print(cmd)
+	}
 	if canceled, ok := res.(*apiv1.CancelExecutionResponse); ok && canceled.MayContinue {
 		return printCatchableCancellation(ctx, g, cmd, c, id, canceled)
 	}
@@ -218,7 +227,9 @@ func (v verb) result(r *apiv1.BulkResult) string {
 
 func wouldUpgrade(res *apiv1.UpgradeExecutionResponse, build string) string {
 	text := fmt.Sprintf("can be upgraded to version %d", res.Version)
-	if build != "" {
+	if cli.IsApplicationName(build) {
+		text += " in application " + build
+	} else if build != "" {
 		text += " on build " + build
 	}
 	if len(res.Skipped) > 0 {
@@ -236,6 +247,7 @@ func (v verb) steerMany(ctx context.Context, g *cli.Globals, cmd *cobra.Command,
 	b := &bulkRun{g: g, cmd: cmd, selection: from, review: review, report: report}
 	b.readAhead = s.Force && !s.DryRun // A forced delete terminates children, which may then no longer match.
 	sent, repeated, catchable := 0, repeatedCancellation{cmd: cmd, s: s}, catchableCancellations{g: g, cmd: cmd, client: c, s: s}
+	var incomplete incompleteCancellations
 	b.send = func(ctx context.Context, batch []*apiv1.Execution) bulkReply {
 		if n := repeated.affected(batch); n > 0 {
 			b.bar.clear()
@@ -257,6 +269,9 @@ func (v verb) steerMany(ctx context.Context, g *cli.Globals, cmd *cobra.Command,
 		if v.kind == apiv1.BulkExecutionsRequest_RETRY {
 			acceptFinished(ctx, g, c, batch, reply.results)
 		}
+		if v.kind == apiv1.BulkExecutionsRequest_CANCEL && !s.DryRun {
+			incomplete.check(ctx, c, canceledFunctions(batch, reply.results)...)
+		}
 		notes.add(s, reply.results...)
 		return reply
 	}
@@ -268,6 +283,7 @@ func (v verb) steerMany(ctx context.Context, g *cli.Globals, cmd *cobra.Command,
 	if stopped == nil && !g.JSON() {
 		printSkippedCalls(cmd, skippedCallsOf(ctx, g, c, notes.withSkippedCalls.items))
 	}
+	defer incomplete.print(cmd)
 	defer catchable.printNote(ctx) // It follows the summary.
 	return b.finish(ctx, stopped)
 }

@@ -67,10 +67,12 @@ func PrintExecution(g *cli.Globals, cmd *cobra.Command, e *apiv1.Execution, reas
 		unread = fmt.Sprintf("%d unread", e.UnreadMessageCount)
 	}
 	cli.PrintFields(out, [][2]string{
-		{"build", e.Build}, {"reason", reason}, {"created", cli.TimeText(e.Created)}, {"begins", cli.TimeText(e.DelayedUntil)}, {"ended", cli.TimeText(e.Ended)},
+		{"application", e.Application}, {"build", e.Build},
+		{"reason", reason}, {"created", cli.TimeText(e.Created)}, {"begins", cli.TimeText(e.DelayedUntil)}, {"ended", cli.TimeText(e.Ended)},
 		{"stopped by", stoppedBy}, {"caught", caught}, {"key", e.Key}, {"correlation", e.Correlation},
 		{"started by", e.StartedBy}, {"parent", e.ParentTaskId}, {"failed", failed}, {"on failure", compensationText(e)}, {"compensates", e.FailedExecutionId},
-		{"target", e.RequestTargetId}, {"not undone", notUndoneText(e)}, {"context", requestContextText(e.Context)},
+		{"target", e.RequestTargetId}, {"not undone", notUndoneText(e)}, {"not undone", missingCompensationsText(e)},
+		{"context", requestContextText(e.Context)},
 		{"entity", calledEntity(e)}, {"policy", limitedBy(e)}, {"replaced by", e.SupersededBy}, {"trace", cmp.Or(e.TraceUrl, e.TraceId)},
 		{inbox, unread}, {"input", shownPayload(cmd, e.Input)}, {"state", shownPayload(cmd, state)}, {"output", shownPayload(cmd, e.Output)},
 		{"warning", changedArgumentsText(e.ChangedArguments...)}, {"uncertain", uncertainCallsText(e)},

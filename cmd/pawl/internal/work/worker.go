@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"time"
 
@@ -217,8 +218,15 @@ while it holds a task.`,
 	}
 }
 
-// WorkerLines returns the lines of the table of workers.
+// WorkerLines returns the lines of the table of workers. It has a column for the application only if a worker names one.
 func WorkerLines(workers []*apiv1.Worker, now time.Time) []string {
+	named := slices.ContainsFunc(workers, func(w *apiv1.Worker) bool { return w.Application != "" })
+	row := func(worker, application string, others ...string) []string {
+		if named {
+			return append([]string{worker, application}, others...)
+		}
+		return append([]string{worker}, others...)
+	}
 	return cli.TableLines(func(t *cli.Table) {
 		for _, w := range workers {
 			by := "stream"
@@ -227,10 +235,10 @@ func WorkerLines(workers []*apiv1.Worker, now time.Time) []string {
 			} else if w.BlockedMillis > 0 {
 				by = "blocked"
 			}
-			t.WideRow(cli.TextOrDash(w.Name != "", w.Name), w.Node, by, fmt.Sprint(w.Free), fmt.Sprint(w.Leased), fmt.Sprintf("%.1f", w.Rate),
-				cli.Elapsed(w.Seen, now), strings.Join(w.Queues, ","))
+			t.WideRow(row(cli.TextOrDash(w.Name != "", w.Name), cli.TextOrDash(w.Application != "", w.Application), w.Node, by,
+				fmt.Sprint(w.Free), fmt.Sprint(w.Leased), fmt.Sprintf("%.1f", w.Rate), cli.Elapsed(w.Seen, now), strings.Join(w.Queues, ","))...)
 		}
-	}, "WORKER", "NODE", "MODE", "FREE", "LEASED", "TASKS/S", "SEEN", "QUEUES")
+	}, row("WORKER", "APPLICATION", "NODE", "MODE", "FREE", "LEASED", "TASKS/S", "SEEN", "QUEUES")...)
 }
 
 // UnreachedText returns the warning that some nodes did not report their workers.
