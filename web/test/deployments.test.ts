@@ -227,3 +227,35 @@ test('a canary of a service of steps shows that it gets no remote step calls', a
   await button(row(page, 'mail/2'), 'Set share').click()
   await expect(page.getByRole('dialog')).toContainText('a canary gets no remote step calls')
 })
+
+test('named applications show their workers, their owners and missing compensations', async ({ page, pawl }) => {
+  for (const name of ['payments', 'store']) {
+    const worker = spawn(python, [join(import.meta.dirname, 'services.py')], {
+      env: { ...process.env, PAWL_ADDR: new URL(pawl.urls[0]).host, PAWL_BUILD: name },
+    })
+    cleanups.push(() => worker.kill('SIGKILL'))
+    await expect
+      .poll(async () => (await pawl.call('Build.List', { application: name })).applications?.[0].workers, {
+        timeout: 60_000,
+      })
+      .toHaveLength(1)
+  }
+  const executionId = await pawl.start('order', { cents: 500 })
+  await expect
+    .poll(async () => (await pawl.call('Execution.Explain', { id: executionId })).reasons?.map(({ kind }) => kind))
+    .toContain('signal')
+  await pawl.call('Execution.Cancel', { executionId })
+  await page.goto(`/executions/${executionId}`)
+  await expect(page.locator('main')).toContainText(
+    /1 remote call without a compensation.*lacks the compensation refund/,
+  )
+  expect(await accessibilityProblems(page)).toEqual([])
+
+  await link(page, 'store').click()
+  await expect(row(page, 'update_status')).toContainText('payments')
+  await expect(row(page, 'order')).toContainText('Connected')
+  await expect(page.locator('main')).not.toContainText('No builds yet')
+  expect(await accessibilityProblems(page)).toEqual([])
+  await link(page, '1 worker').click()
+  await expect(link(row(page, 'order.v1'), 'store')).toBeVisible()
+})

@@ -1,4 +1,4 @@
-// The Deployments page, which shows the builds of each application.
+// The Deployments page, which shows the builds of each application, and the named applications.
 import { useParams } from '../address'
 import { useCall } from '../api/live'
 import type { Build, BuildStatus } from '../api/types'
@@ -21,6 +21,7 @@ import {
 } from './builds'
 import { CanaryComparison, failureRate, sampleSize } from './canary'
 import { CommandLine } from './command-line'
+import { NamedApplicationDetails } from './named-application'
 import { BuildWarnings } from './warnings'
 
 const looks: Partial<Record<BuildStatus, [Tone, IconName]>> = {
@@ -33,7 +34,7 @@ const looks: Partial<Record<BuildStatus, [Tone, IconName]>> = {
 /** Shows one application, or all of them. */
 export function DeploymentsPage({ application }: { application?: string }) {
   const live = useCall('Build.List', { application }, 2000)
-  const { builds = [], unreached } = live.data ?? {}
+  const { builds = [], applications: named = [], unreached } = live.data ?? {}
   const applications = [...new Set(builds.map((b) => b.application!))]
   return (
     <Page
@@ -51,7 +52,12 @@ export function DeploymentsPage({ application }: { application?: string }) {
           <Application builds={builds.filter((b) => b.application === name)} />
         </Card>
       ))}
-      {live.data && !builds.length && <NoBuilds application={application || 'shop'} />}
+      {named.map((one) => (
+        <Card key={one.name} title={application ? 'Named application' : `${one.name} (named application)`}>
+          <NamedApplicationDetails of={one} complete={!!application} />
+        </Card>
+      ))}
+      {live.data && !builds.length && !named.length && <NoBuilds application={application || 'shop'} />}
     </Page>
   )
 }

@@ -250,6 +250,9 @@ function Summary({ run }: { run: Inspected }) {
               </>
             ),
             Definition: <a href={href(['definitions', definition], { version })}>version {version ?? 0}</a>,
+            Application: execution.application && (
+              <a href={buildHref(execution.application)}>{execution.application}</a>
+            ),
             Build: execution.build && <a href={buildHref(execution.build)}>{execution.build}</a>,
             Entity: execution.entity && (
               <a href={entityHref(execution.entity, execution.entityKey)}>
@@ -313,6 +316,7 @@ function Summary({ run }: { run: Inspected }) {
         execution.differentInputs ||
         execution.remainingEffects ||
         execution.undeliveredCalls) && <PageScript>{(s) => <s.UncertainCalls run={run} />}</PageScript>}
+      {execution.missingCompensations && <PageScript>{(s) => <s.MissingCompensations run={run} />}</PageScript>}
       {execution.changedArguments && (
         <Notice tone="warn">
           The code now makes these calls with other arguments, and received their recorded results:{' '}

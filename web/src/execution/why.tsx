@@ -26,7 +26,13 @@ const troubles = new Set([
 ])
 
 /** These kinds have no remedy and describe past events, so a finished execution shows them too. */
-const pastEvents = new Set(['unreadable_signal', 'earlier_error', 'prevented_calls', 'caught_cancel'])
+const pastEvents = new Set([
+  'unreadable_signal',
+  'earlier_error',
+  'prevented_calls',
+  'caught_cancel',
+  'missing_compensation',
+])
 
 interface WhyProps {
   reasons?: WaitReason[]

@@ -3,6 +3,7 @@ import { here, href, useParams } from '../address'
 import { useCall } from '../api/live'
 import type { Definition, Worker } from '../api/types'
 import { Counts } from '../definition/list'
+import { applicationColumns } from '../deployment/worker-column'
 import { count } from '../format'
 import { periods } from '../search/filters'
 import { WhenVisible } from '../ui/lazy'
@@ -70,6 +71,7 @@ export function FunctionOverview({ name, versions }: { name: string; versions: D
                 empty={<Empty>No workers are connected. Start the program that calls serve().</Empty>}
                 columns={[
                   ['Worker', (w) => w.name || <span class="muted">(unnamed)</span>],
+                  ...applicationColumns(workers),
                   [
                     'Versions',
                     (w) =>

@@ -2,6 +2,7 @@ import { href, useParams } from '../address'
 import { call } from '../api/call'
 import { useLive } from '../api/live'
 import type { Queue } from '../api/types'
+import { applicationColumns } from '../deployment/worker-column'
 import { count } from '../format'
 import { isFunctionType } from '../graph/kinds'
 import { query, taskHref } from '../search/links'
@@ -72,7 +73,7 @@ export function QueuesPage({ name }: { name?: string }) {
             <Card title={name ? 'Workers' : undefined}>
               <Table
                 rows={live.data.workers.filter((w) => !name || w.queues?.some((queue) => names.includes(queue)))}
-                filterBy={name ? undefined : (w) => `${w.name} ${w.queues?.join(' ')}`}
+                filterBy={name ? undefined : (w) => `${w.name} ${w.application ?? ''} ${w.queues?.join(' ')}`}
                 id={(w) => `${w.name} ${w.node} ${w.polls}`}
                 empty={
                   build ? (
@@ -96,6 +97,7 @@ export function QueuesPage({ name }: { name?: string }) {
                 }
                 columns={[
                   ['Worker', (w) => w.name || <span class="muted">(unnamed)</span>],
+                  ...applicationColumns(live.data.workers),
                   ['Connection', (w) => `${w.polls ? 'Polling' : 'Streaming from'} ${w.node}`],
                   ['Running', (w) => count(w.leased), 'number'],
                   ['Free slots (all queues)', (w) => count(w.free), 'number'],
