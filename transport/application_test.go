@@ -35,5 +35,5 @@ func TestWorkerNamesItsApplicationWithItsOwnPermissions(t *testing.T) {
 	s.expect(t, developer, promoteBuildCall, `{"name":"desk"}`, 400, "--take or --release")
 	s.expect(t, developer, promoteBuildCall, `{"name":"nobody","take":true}`, 400, "APPLICATION/ID")
 	s.expect(t, developer, registerApplicationCall, `{"name":"shop","steps":["pay"],"prune":true}`, 200, "function report", "trigger report.nightly")
-	s.expect(t, developer, promoteBuildCall, `{"name":"desk","take":true}`, 200, "takes the new work of report, pay")
+	s.expect(t, developer, promoteBuildCall, `{"name":"desk","take":true}`, 200, "takes the new work of pay, report")
 }

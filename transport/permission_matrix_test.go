@@ -77,7 +77,7 @@ var admittedRoles = map[string]string{
 	"publisher operator developer": `
 		EventService Publish; POST /api/event/handleIncomingEvent`,
 	"worker developer": `
-		WorkerService Work; TaskService Poll AppendChunks Checkpoint AppendLogs IssueCallback; FunctionService Register RegisterSteps; BuildService Register
+		WorkerService Work; TaskService Poll AppendChunks Checkpoint AppendLogs IssueCallback; FunctionService Register RegisterSteps; BuildService Register RegisterApplication
 		GET /api/tasks/poll/{taskType}; GET /api/tasks/poll/batch/{taskType}; POST /api/tasks/{taskId}/ack; GET /api/tasks/queue/{taskType}/{taskId}`,
 	"worker viewer operator developer": `
 		TaskService Get Logs; GET /api/tasks/{taskId}; GET /api/tasks/{taskId}/log`,

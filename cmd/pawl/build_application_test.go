@@ -78,7 +78,7 @@ func TestNamedApplicationsAreListedTransferredAndDeleted(t *testing.T) {
 	d.wantWithout("build list tickets", "shop")
 	d.want(0, "build list shop -o json", `"name":"report","owner":"tickets"`)
 	d.want(0, "worker list", "APPLICATION", "  shop  ")
-	for _, command := range []string{"build promote", "build delete", "execution upgrade --build", "execution retry --build"} {
+	for _, command := range []string{"build promote", "build delete", "execution upgrade --build"} {
 		d.wantOffers(command+" s", "shop")
 	}
 	d.wantOffers("build wait s", "")

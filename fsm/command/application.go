@@ -48,7 +48,7 @@ func (c *RegisterApplication) validate() *Rejection {
 	case max(n, len(c.Shared)) > MaxBuildDeclarations || len(c.Connected) > MaxComparedPrograms:
 		return BadField("functions", "an application may declare at most ", Itoa(MaxBuildDeclarations), " functions and steps at once")
 	case n == 0 && c.Prune:
-		return BadField("prune", "needs at least one function or step; to remove the whole application, delete its triggers and run `pawl build delete`")
+		return BadField("prune", "needs at least one function or step, because an empty list would remove all triggers of the application")
 	}
 	rej := CheckApplicationName("name", c.Name)
 	for i := range c.Functions {

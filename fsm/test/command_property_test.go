@@ -74,8 +74,9 @@ var opaqueFields = map[string]string{
 	"SetStepDefaults.Source":               "a task type, which has its own checks",
 	"SetTriggers.Triggers.Source":          "a schedule or an event handler, which has its own checks",
 
-	"RegisterBuild.Steps.Source":              "as in SetStepDefaults",
-	"RegisterBuild.Functions.Triggers.Source": "as in SetTriggers",
+	"RegisterBuild.Steps.Source":                    "as in SetStepDefaults",
+	"RegisterBuild.Functions.Triggers.Source":       "as in SetTriggers",
+	"RegisterApplication.Functions.Triggers.Source": "as in SetTriggers",
 }
 
 func implements[I any](b command.Body) bool {

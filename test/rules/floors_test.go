@@ -48,7 +48,7 @@ var floors = withMachineLayers(map[string][]string{
 	"cluster/history":  {"cluster/wire", "cluster/datakey", "cluster/disk", "cluster/guard", "fsm/types"},
 	"cluster/archive":  {"internal/pipeline", "cluster/history", "fsm", "fsm/types", "meter"},
 	"cluster":          {"cluster/datakey", "cluster/journal", "cluster/wire", "internal/keyring", "fsm/access", "cluster/archive", "cluster/clock", "cluster/memberplan", "cluster/raftadapter", "fsm", "meter", "cluster/disk", "cluster/guard", "cluster/wal", "cluster/stable", "cluster/snap", "cluster/peer", "cluster/gossip", "cluster/history", "cluster/spill"},
-	"scheduler":        {"fsm"},
+	"scheduler":        {"fsm", "fsm/access"},
 	"internal/tracing": {"fsm", "meter"},
 	"builtin/cron":     {"fsm/def"},
 	"builtin/waker":    nil,
@@ -89,7 +89,7 @@ var floors = withMachineLayers(map[string][]string{
 
 	"jepsen/behaviour": {"fsm", "fsm/def", "fsm/expr", "builtin", "builtin/broker"},
 
-	"backup":            {"internal/keyring", "cluster/datakey", "cluster/archive", "backup/store", "cluster", "cluster/disk", "cluster/history", "fsm", "fsm/types", "meter"},
+	"backup":            {"internal/keyring", "cluster/datakey", "cluster/archive", "backup/store", "cluster", "cluster/disk", "cluster/history", "fsm", "fsm/access", "fsm/types", "meter"},
 	"backup/store":      {"cluster/disk"},
 	"cmd/quick":         nil,
 	"cmd/dist":          nil,

@@ -197,7 +197,7 @@ func BuildOffers(ctx context.Context, c *pawl.Client, q *cli.CompletionRequest) 
 	res, _ := c.Builds().List(ctx, &apiv1.ListBuildsRequest{})
 	names := cli.Distinct(res.GetBuilds(), (*apiv1.Build).GetName)
 	switch cli.PathOf(q.Cmd) {
-	case "build promote", "build delete", "execution upgrade", "execution retry":
+	case "build promote", "build delete", "execution upgrade":
 		return append(cli.Distinct(res.GetApplications(), (*apiv1.NamedApplication).GetName), names...)
 	}
 	return names

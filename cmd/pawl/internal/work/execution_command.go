@@ -111,7 +111,7 @@ func (v verb) command(g *cli.Globals) *cobra.Command {
 		c.Long = strings.TrimSuffix(c.Long, bulkLong) + repairHelp + bulkLong
 		c.Flags().BoolVarP(&s.yes, "yes", "y", false, "do not ask, and behave as in a script; this does not replace --confirm")
 		target := "build"
-		if v.kind == apiv1.BulkExecutionsRequest_UPGRADE || v.kind == apiv1.BulkExecutionsRequest_RETRY {
+		if v.kind == apiv1.BulkExecutionsRequest_UPGRADE {
 			target = "build or named application"
 		}
 		c.Flags().StringVar(&s.Build, "build", "", "move the executions to this "+target+", without a replay check")
