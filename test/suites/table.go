@@ -25,7 +25,7 @@ var groups = []group{
 	{name: "functions", setup: 4 * minutes, suites: functions},
 	{name: "compatibility", setup: 5 * minutes, suites: compatibility},
 	{name: "packaging", setup: 12 * minutes, suites: packaging},
-	{name: "search", setup: 4 * minutes, suites: beforeSearch, search: 20 * minutes},
+	{name: "search", setup: 4 * minutes, suites: beforeSearch, search: 17 * minutes},
 	{name: onDemand, suites: onDemandSuites},
 }
 
@@ -58,7 +58,6 @@ var ciTests = []suite{
 		goTests: []string{"test/ledger ^TestLedger$"}},
 	{target: "ledger-releases", sample: "PAWL_RUNS=3", budget: 30 * seconds, download: sdkPackages, build: sdkBuilds},
 	{target: "chaos", sample: "CHAOS_RUNS=sample", budget: 1 * minutes, download: "go-packages", build: "chaos-build"},
-	{target: "langgraph-test", budget: 4 * minutes, download: "langgraph-packages", build: "program", otherTests: []string{"test/agents/graphs"}},
 	{target: "console-test", sample: "CONSOLE_TESTS=function,logic,repair,stall", budget: 90 * seconds,
 		download: "go-packages console-packages chromium-packages python-sdk-packages", build: "program python-sdk-build test-tools"},
 	{target: readmeSuite, budget: 150 * seconds, download: "go-packages", build: "test-build",
@@ -161,6 +160,7 @@ var packaging = []suite{
 var beforeSearch = []suite{
 	{target: "conformance", sample: "RULES=classic MODES=replay,faults", budget: 330 * seconds, download: sdkPackages, build: sdkBuilds,
 		goTests: []string{"test/conformance Conformance"}},
+	{target: "langgraph-test", budget: 3 * minutes, download: "langgraph-packages", build: "program", otherTests: []string{"test/agents/graphs"}},
 	{target: "ledger-releases", sample: "PAWL_RUNS=108", budget: 330 * seconds, download: sdkPackages, build: sdkBuilds, goTests: []string{"test/ledger ^TestLedger$"}},
 }
 
