@@ -4,6 +4,7 @@ import asyncio
 import json
 import pkgutil
 import queue
+import threading
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -227,3 +228,23 @@ def test_the_row_has_a_valid_cell_for_each_adapter(row: Record) -> None:
         if "test" in cell:
             file, name = cell["test"].split("::")
             assert f"\ndef {name}(" in (DIRECTORY / file).read_text()
+
+
+@pytest.mark.parametrize("adapter", ["pydantic_ai", "openai_agents", "langchain"])
+def test_a_repeat_of_a_completed_tool_call_causes_a_warning(sandbox: Sandbox, caplog: Any, adapter: str) -> None:
+    waiting, expired = threading.Event(), threading.Event()
+
+    def slow_reply(_: Record) -> str:
+        waiting.set()
+        expired.wait(DEADLINE)
+        return "late"
+
+    released.set()
+    model.play(call("hang", order="A"), slow_reply, call("hang", order="A"), "done")
+    run = sandbox.start(impatient, adapter)
+    assert waiting.wait(DEADLINE) and "repeats the completed call" not in caplog.text
+    run.signal("expire")
+    eventually(run.state)
+    expired.set()
+    run.result()
+    assert effects == ["A", "A"] and "repeats the completed call" in caplog.text

@@ -43,6 +43,7 @@ class InlineStep(Step[..., Any, T]):
     _inline = True
     _ref_tag = ""
     _work_digest = 0
+    _repeat_advice = ""
 
     def __init__(self, name: str, returns: Any, caller: FrameType, options: _Options) -> None:
         def run_closure(**_: Any) -> Any:
@@ -103,7 +104,7 @@ class InlineStep(Step[..., Any, T]):
         context.run(current_branch.set, None)
         context.run(current_invocation.set, None)
         call.closure, call.ref_tag = Closure(args[0], context), self._ref_tag
-        call.work_digest = self._work_digest
+        call.work_digest, call.repeat_advice = self._work_digest, self._repeat_advice
         call.refusal = call.refusal or compensation_problem(self.name, self.compensation, call.input)
         return call
 
@@ -162,6 +163,11 @@ def with_work_digest(step: InlineStep[T], digest: int) -> InlineStep[T]:
     marked = copy.copy(step)
     marked._work_digest = digest
     return marked
+
+
+def set_repeat_advice(step: InlineStep[Any], advice: str) -> None:
+    """Replaces the advice to give a repeated call a key, for a step whose user cannot do that."""
+    step._repeat_advice = advice
 
 
 def set_on_error(step: InlineStep[Any], on_error: Literal["raise"] | None) -> None:

@@ -3,11 +3,10 @@
 import asyncio
 import contextlib
 import contextvars
-import functools
 import hashlib
 import re
 from collections import Counter
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Iterable, Iterator
 from typing import Any, Literal, TypedDict
 
 from pawl._agents.context import ContextSnapshot, is_mutable, mutable_objects
@@ -26,8 +25,8 @@ from pawl._replay.event_loop import TaskBranch
 from pawl._replay.future import enter
 from pawl._step_defaults import Retries
 from pawl._targets import Target
-from pawl._threads import log
 from pawl._worker.attempt import attempt, emit_async
+from pawl._worker.warnings import warn_once as warn_once
 
 Record = dict[str, Any]
 
@@ -67,10 +66,8 @@ class AgentSteps:
         if in_function_code():
             advice = f"make {name} durable at module level; a DurableRunner can run another agent with starting_agent"
             raise Unsupported("a declaration inside a function", advice)
-        allowed = StepOptions.__annotations__
         for field, options in (("model_step", model_step), ("tool_step", tool_step)):
-            if unknown := sorted(set(options or ()) - set(allowed)):
-                raise TypeError(f"{field} has the option {unknown[0]}; the allowed options are {', '.join(allowed)}")
+            check_options(field, options or (), StepOptions.__annotations__)
         self.name, self._tool_options = identifier(name), tool_step
         self.model_is_unlimited, self.tools_are_unlimited = _is_unlimited(model_step), _is_unlimited(tool_step)
         self.tools_raise = (tool_step or {}).get("on_error") == "raise"
@@ -91,6 +88,11 @@ class AgentSteps:
             step = self.declared[suffix] = inline_step(f"{self.name}.{suffix}", strict=strict, **defaults)
             set_on_error(step, (options or {}).get("on_error"))
         return self.declared[suffix]
+
+
+def check_options(owner: str, options: Iterable[str], allowed: Collection[str]) -> None:
+    if unknown := sorted(set(options) - set(allowed)):
+        raise TypeError(f"{owner} has the option {unknown[0]}; the allowed options are {', '.join(allowed)}")
 
 
 def _is_unlimited(options: StepOptions | None) -> bool:
@@ -248,11 +250,6 @@ def warn_or_refuse(feature: str, advice: str) -> None:
     if branch.machine.strict:
         branch.machine.abort(branch, f"a strict function does not support {feature}; {advice}")
     warn_once(f"a durable agent uses {feature}; {advice}")
-
-
-@functools.lru_cache(1024)
-def warn_once(message: str) -> None:
-    contextvars.Context().run(log.warning, "%s", message)  # A replay discards the logs of its own context.
 
 
 def mcp_metadata(tool: str, arguments: Any, explicit: Record | None) -> Record:

@@ -388,6 +388,9 @@ class Machine:
             raise changed_repeat(call, conflict)
         if keyed and promise.record is not None:
             self._repeats.add_key(call, promise.record)
+        warning = call.work_digest and promise.record and self._repeats.add_tool_call(call, promise.record)
+        if warning and self.warn is not None:
+            self.warn(f"{call.name} repeat", warning)
         if self.strict and call.scope is not None:
             if call.scope.fork is not None and self.forward_only and promise.record is not None:
                 self._repeats.track(call, promise.record)

@@ -118,6 +118,7 @@ class Call:
     handler: bool = False
     position: int = 0  # the matcher's position at a new effect
     work_digest: int = 0  # If set, it replaces the digest in the search for a repeat of an unknown outcome.
+    repeat_advice: str = ""  # If set, it is the remedy in the stall for such a repeat.
     ref_tag: str = ""  # ends the reference name of a new call; matching ignores it
     raise_errors: bool = False
     read_only: bool = False

@@ -12,6 +12,9 @@ class Repeats:
         self._unknown: dict[tuple[str, int, int], list[tuple[Record, Address, Scope | None]]] = {}
         # The names and keys (or reference names) of the steps whose newest call has failed with an unknown outcome.
         self.unanswered: set[tuple[str, str]] = set()
+        # The tool calls of agents, before and after the newest inline step whose outcome the code has not received.
+        self._earlier_tools: dict[tuple[str, int, int], Record] = {}
+        self._recent_tools: dict[tuple[str, int, int], Record] = {}
 
     def link_key(self, call: Call) -> Record | None:
         """Links a step to the previous call with its key. Returns that call if it forbids the step's arguments."""
@@ -32,11 +35,26 @@ class Repeats:
         call, record = promise.call, promise.record
         if call is not None and record is not None and (call.kind in KEYED or call.kind == CHILD):
             self._unknown.setdefault(_identity(call), []).append((record, call.address, lost))
+            if call.closure is not None:
+                self._earlier_tools |= self._recent_tools
+                self._recent_tools.clear()
             if record.unknown_outcome and record.delivered and call.kind in KEYED:
                 self.unanswered.add((call.name, call.key or record.ref))
         elif promise.branch is not None:
             for owned in promise.branch.owned:
                 self.add_unknown(owned, lost)
+
+    def add_tool_call(self, call: Call, record: Record) -> str:
+        """Notes a tool call of an agent. Returns a warning if it repeats a completed call of an abandoned run."""
+        self._recent_tools[_identity(call)] = record
+        earlier = self._earlier_tools.pop(_identity(call), None)
+        if earlier is None or earlier.outcome != COMPLETED or not call.queued:
+            return ""
+        return (
+            f"after a timeout, an agent repeats the completed call {earlier.ref} with a new idempotency key; "
+            "limit the model call with model_step instead of running the agent again; "
+            "if the tool is safe to repeat, declare it with @pawl.raises(TimeoutError)"
+        )
 
     def track(self, call: Call, record: Record) -> None:
         """Lists a call in its enclosing branches, because the code may never receive their outcomes."""
@@ -83,7 +101,9 @@ def _identity(call: Call) -> tuple[str, int, int]:
 def ambiguous_repeat(call: Call, earlier: Record, forward_only: bool) -> str:
     """Returns the reason why a strict function stalls."""
     remedy = f"call {call.name}.options(key=...) with the same key to retry it, or with another key for new work"
-    if call.work_digest:
+    if call.repeat_advice:
+        remedy = call.repeat_advice
+    elif call.work_digest:
         remedy = (
             "do not run the agent again after a timeout, because Pawl retries each step with its key; "
             "if the tool is safe to repeat, declare it with @pawl.raises(TimeoutError)"

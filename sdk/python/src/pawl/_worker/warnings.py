@@ -1,5 +1,6 @@
 """The warnings that a worker logs only once."""
 
+import contextvars
 import functools
 from collections.abc import Iterable
 
@@ -13,7 +14,7 @@ _MAX_WARNINGS = 1024  # Beyond this number, the least recent warning can be logg
 @functools.lru_cache(_MAX_WARNINGS)
 def warn_once(message: str) -> None:
     """Logs a warning, unless this process has already logged the same text."""
-    log.warning("%s", message)
+    contextvars.Context().run(log.warning, "%s", message)  # A replay discards the logs of its own context.
 
 
 def warn_of_remote_declarations(steps: Iterable[str]) -> None:
