@@ -20,12 +20,13 @@ from langchain_core.messages import AIMessage, HumanMessage
 from langchain_core.tools import tool
 from langgraph.channels import UntrackedValue
 from langgraph.checkpoint.memory import InMemorySaver
+from langgraph.checkpoint.postgres.aio import AsyncPostgresSaver
 from langgraph.checkpoint.sqlite import SqliteSaver
 from langgraph.checkpoint.sqlite.aio import AsyncSqliteSaver
 from langgraph.func import entrypoint, task
 from langgraph.graph import END, START, MessagesState, StateGraph
 from langgraph.prebuilt import ToolNode
-from langgraph.types import Command, RetryPolicy, interrupt
+from langgraph.types import Command, RetryPolicy, Send, interrupt
 from pydantic import BaseModel
 
 import pawl
@@ -103,6 +104,10 @@ def stall(sandbox: Sandbox, run: Any, text: str, parked: bool = False) -> str:
     assert text in reason.remedy.error["message"]
     assert bool(run.info().parked_calls) == parked
     return reason.remedy.call_id
+
+
+def reports_effects(run: Any) -> bool:
+    return "would repeat the effects that remain" in str(run.why())
 
 
 def ask(_: Log) -> Any:
@@ -193,8 +198,133 @@ def test_the_function_gets_a_terminal_error_or_one_that_it_asks_for(error: Excep
 
     graph = durable(chain(pay("first"), fail), **options)
     with pytest.raises(pawl.ExecutionFailed, match="no"):
-        start(lambda: graph.invoke(EMPTY, THREAD)).result()
-    assert len(requests("t")) == 1
+        (run := start(lambda: graph.invoke(EMPTY, THREAD))).result()
+    assert len(requests("t")) == 1 and reports_effects(run)
+
+
+class Declined(pawl.Terminal):
+    pass
+
+
+def test_a_terminal_error_keeps_its_class_and_data() -> None:
+    def decline(_: Log) -> None:
+        raise Declined("no", data={"code": 51})
+
+    opener = functools.partial(AsyncSqliteSaver.from_conn_string, current["database"])
+    graph = DurableGraph(chain(pay("a"), decline), name="declined", checkpointer=opener)
+
+    async def body() -> Any:
+        try:
+            await graph.ainvoke(EMPTY, THREAD)
+        except Declined as error:
+            return error.data
+
+    assert start(body, scripted_async).result() == {"code": 51}
+
+
+def test_a_cancellation_of_a_waiting_call_reports_its_effects(sandbox: Sandbox) -> None:
+    graph = durable(chain(pay("a"), lambda _: {}["bug"]))
+    stall(sandbox, run := start(lambda: graph.invoke(EMPTY, THREAD)), "bug")
+    run.cancel()
+    with pytest.raises(pawl.ExecutionFailed):
+        run.result()
+    assert reports_effects(run)
+
+
+def with_node(shape: str, name: str, node: Callable[..., Any]) -> Any:
+    """Returns a graph that reaches the named node in one of several ways."""
+    if shape == "entrypoint":
+        (renamed := lambda state: node(state)).__name__ = name
+        return entrypoint()(renamed)
+    if shape in ("subgraph", "hidden_subgraph"):
+        inner = {"graph": with_node("edge", name, node)}
+        return chain(inner["graph"] if shape == "subgraph" else lambda state: inner["graph"].invoke(state))
+    builder = StateGraph(Log).add_node(name, node, defer=shape == "deferred")
+    if shape == "send":
+        return builder.add_conditional_edges(START, lambda state: [Send(name, state)]).compile()
+    for first in "ab":
+        builder.add_node(first, lambda _: None).add_edge(START, first)
+    return builder.add_edge(["a", "b"] if shape == "join" else "a", name).compile()
+
+
+@pytest.mark.parametrize("is_resume", [False, True])
+@pytest.mark.parametrize("shape", ["edge", "send", "join", "deferred", "subgraph", "hidden_subgraph", "entrypoint"])
+def test_work_for_a_renamed_node_waits_for_the_old_code(sandbox: Sandbox, shape: str, is_resume: bool) -> None:
+    def node(_: Log) -> Any:
+        effect("refund")
+        if is_resume:
+            interrupt("approve?")
+        elif len(requests("t")) == 1:
+            graph.graph = new
+            raise ConnectionError
+        return {"log": ["paid"]}
+
+    def stored_rows() -> Any:
+        with open_saver() as saver:
+            return [(item.config, item.pending_writes) for item in saver.list(THREAD)]
+
+    old, new = with_node(shape, "old", node), with_node(shape, "new", node)
+    graph, input = durable(old), Command(resume="yes") if is_resume else EMPTY
+    if is_resume:
+        start(lambda: bool(graph.invoke(EMPTY, THREAD))).result()
+        graph.graph, stored = new, stored_rows()
+    stall(sandbox, run := start(lambda: graph.invoke(input, THREAD)), "old, which the deployed graph lacks", True)
+    assert not is_resume or stored_rows() == stored
+    graph.graph = old
+    run.retry()
+    assert (run.result(), len(requests("t")), ledger("t")) == ({"log": ["paid"]}, 2, ["refund"])
+
+
+@pytest.mark.parametrize("shape", ["edge", "hidden_subgraph"])
+def test_an_async_resume_detects_a_renamed_node_in_postgres(sandbox: Sandbox, postgres: str, shape: str) -> None:
+    def build(name: str) -> Any:
+        inner = {"graph": with_node("edge", name, ask)}
+
+        async def hidden(state: Log) -> Any:
+            return await inner["graph"].ainvoke(state)
+
+        return inner["graph"] if shape == "edge" else chain(hidden)
+
+    opener = functools.partial(AsyncPostgresSaver.from_conn_string, postgres)
+    graph, config = DurableGraph(build("old"), name="pg", checkpointer=opener), {"configurable": {"thread_id": shape}}
+    start(lambda: graph.ainvoke(EMPTY, config, output_keys="log"), scripted_async).result()
+    graph.graph = build("new")
+    stall(sandbox, run := start(lambda: graph.ainvoke(Command(resume=1), config), scripted_async), "node old", True)
+    graph.graph = build("old")
+    run.retry()
+    assert run.result() == {"log": [1]}
+
+
+@pytest.mark.parametrize("shape", ["edge", "send", "join", "deferred"])
+def test_a_finished_node_can_be_renamed(shape: str) -> None:
+    def build(name: str) -> Any:
+        return with_node(shape, name, pay("a")).builder.add_node(ask).add_edge(name, "ask").compile()
+
+    plain(durable(build("old")), "invoke", EMPTY, THREAD)
+    graph = durable(build("new"))
+    assert start(lambda: graph.invoke(Command(resume="yes"), THREAD)).result() == {"log": ["a", "yes"]}
+
+
+def test_a_new_input_discards_the_work_of_a_renamed_node() -> None:
+    plain(durable(with_node("edge", "old", ask)), "invoke", EMPTY, THREAD)
+    graph = durable(with_node("edge", "new", pay("a")))
+    assert start(lambda: graph.invoke(EMPTY, THREAD)).result() == {"log": ["a"]}
+
+
+def test_an_operator_can_fail_a_call_that_has_had_effects(sandbox: Sandbox) -> None:
+    graph = durable(chain(pay("a"), lambda _: {}["bug"]))
+    run = start(lambda: graph.invoke(EMPTY, THREAD))
+    run.resolve(stall(sandbox, run, "bug"), result={"$error": "given up"})
+    with pytest.raises(pawl.ExecutionFailed, match="given up"):
+        run.result()
+    assert reports_effects(run)
+
+
+def test_the_example_in_the_advice_resolves_a_call(sandbox: Sandbox) -> None:
+    graph = durable(tool_loop(ToolNode([refund])))
+    (reason,) = sandbox.wait_stalled(run := start(lambda: graph.invoke(None, THREAD)["messages"][-1].text))
+    run.resolve(reason.remedy.call_id, result=json.loads(reason.remedy.error["message"].partition("like ")[2]))
+    assert run.result() == "OK"
 
 
 def test_the_recursion_limit_parks_the_call(sandbox: Sandbox) -> None:
@@ -349,6 +479,7 @@ def test_no_node_starts_after_a_cancellation_or_a_lost_lease(sandbox: Sandbox, f
         else:
             with pytest.raises(pawl.ExecutionFailed):
                 run.result()
+            assert reports_effects(run)
     assert len(requests("t")) == (flag == "stopping")
     stored = plain(graph, "get_state", THREAD).values["log"][0]
     assert stored == ("second attempt" if flag == "stopping" else "first attempt")
@@ -382,7 +513,7 @@ def test_a_timeout_in_the_function_does_not_repeat_the_invocation() -> None:
     assert has_started.wait(DEADLINE)
     run.signal("expire")
     released.set()
-    with pytest.raises(SandboxError, match="whose outcome is unknown"):
+    with pytest.raises(SandboxError, match="whose outcome is unknown; remove this repeat"):
         run.result()
     assert ledger("t") == ["a"]
 
@@ -490,6 +621,8 @@ def test_a_breakpoint_in_a_subgraph_is_refused() -> None:
         (scripted, lambda graph: graph.invoke(EMPTY, THREAD, stream_mode="updates"), "streaming"),
         (scripted, lambda graph: graph.invoke(None, {"configurable": {"checkpoint_id": "1"}}), "time travel"),
         (scripted, lambda graph: graph.invoke(Command(goto="node0"), THREAD, interrupt_after="*"), "goto"),
+        (scripted, lambda graph: graph.invoke(EMPTY, THREAD, key="k"), "option key; the allowed options are context"),
+        (scripted_async, lambda graph: graph.ainvoke(EMPTY, THREAD, key="k"), "has the option key"),
         (scripted_async, lambda graph: graph.invoke(EMPTY, THREAD), "await ainvoke"),
         (classic, lambda graph: graph.invoke(EMPTY, THREAD), "classic function"),
     ],

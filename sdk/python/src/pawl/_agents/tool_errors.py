@@ -7,7 +7,7 @@ could repeat a payment that has timed out.
 import contextlib
 import contextvars
 import inspect
-from collections.abc import Iterator
+from collections.abc import Awaitable, Callable, Iterator
 from typing import Any
 
 from pawl._agents.exact_types import pack_value, unpack_value
@@ -16,9 +16,11 @@ from pawl._agents.objects import is_data
 from pawl._agents.provider_errors import Rejected
 from pawl._agents.shared_data import attributes
 from pawl._agents.single_run import allow_repeat, is_sub_agent_error, lose_result
-from pawl._agents.steps import Record, in_function_code, is_forward_only
+from pawl._agents.steps import Record, call_step, in_function_code, is_forward_only
 from pawl._context import NEEDS_IN_FUNCTION
 from pawl._errors import Defect, PawlError, StepFailed, Terminal
+from pawl._in_function import raise_if_canceled
+from pawl._inline import InlineStep
 from pawl._payload import MASKED_KEY, message_of
 from pawl._replay.failures import BOOKKEEPING, DECLARED
 from pawl._replay.future import enter
@@ -39,11 +41,61 @@ def reaches_framework(error: BaseException) -> bool:
     if (declared := declared_errors.get()) is None:
         return False
     if isinstance(error, Terminal):
-        is_internal = getattr(error, "type", "") in ("Canceled", NEEDS_IN_FUNCTION)
-        return not (is_internal or isinstance(error, Defect | Rejected))
+        return getattr(error, "type", "") != "Canceled" and not _needs_fix(error)
     if isinstance(error, PawlError):  # A declaration of Exception must not hide a cancellation or a request to retry.
         declared = tuple(cls for cls in declared if issubclass(cls, PawlError))
     return isinstance(error, declared)
+
+
+def _needs_fix(error: Terminal) -> bool:
+    return getattr(error, "type", "") == NEEDS_IN_FUNCTION or isinstance(error, Defect | Rejected)
+
+
+def call_effect_step(step: InlineStep[Any], closure: Callable[[], Record], input: Record) -> Record:
+    """Calls a step that can have an effect before it raises Terminal, and raises that error in the function.
+
+    The step completes with the error in its record, because a step that fails with Terminal counts as no effect.
+    """
+
+    def run() -> Record:
+        try:
+            return closure()
+        except Terminal as error:
+            return _record_terminal(error)
+
+    raise_if_canceled()
+    try:
+        return _raise_recorded_terminal(step(run, input=input), step.name)
+    except StepFailed:
+        raise_if_canceled()
+        raise
+
+
+async def call_effect_step_async(
+    step: InlineStep[Any], closure: Callable[[], Awaitable[Record]], input: Record
+) -> Record:
+    """Like call_effect_step, for an async def function."""
+
+    async def run() -> Record:
+        try:
+            return await closure()
+        except Terminal as error:
+            return _record_terminal(error)
+
+    return _raise_recorded_terminal(await call_step(step, run, input), step.name)
+
+
+def _record_terminal(error: Terminal) -> Record:
+    if _needs_fix(error):
+        raise error
+    return {"$error": error_record(error)["error"]}
+
+
+def _raise_recorded_terminal(record: Record, step: str) -> Record:
+    if isinstance(record, dict) and "$error" in record:  # A mock or an operator may supply any value.
+        raise_if_canceled()
+        raise restore_error({"error": record["$error"]}, step)
+    return record
 
 
 def note_function_error(error: BaseException, declared: Classes) -> None:

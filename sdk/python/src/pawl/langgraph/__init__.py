@@ -1,23 +1,6 @@
 """Durable LangGraph graphs. Install the extra `langgraph` and a checkpointer with a database. Tested with 1.3.6.
 
-**Retries.** One invocation is one step. A retry continues from the last checkpoint, and repeats the unfinished nodes.
-The function gets a node's `Terminal` as `StepFailed`. Other errors are retried, but the recursion limit parks the call.
-After a cancellation or a lost lease, no further node or tool starts.
-
-**Idempotency keys.** `pawl.attempt().idempotency_key` identifies the current tool call, or else the run of the node or
-`@task`. It stays the same in retries and resumes. Put each effect into its own tool or node, and call the model in an
-earlier node. A tool call without an id is identified by its arguments. A subgraph with its own thread has no keys.
-**MCP tools send no key, and a model may repeat a tool if a handler shows it the error.**
-
-**Threads.** Run one invocation of a thread at a time, for example with an execution key. The call is parked if another
-invocation advances its thread, or if a resume finds no interrupt. Check the thread's state, and then resolve the call
-with `--error`, or with `--result` and the output. Without a `thread_id`, each call gets a new thread.
-
-**Stored data.** The step stores the thread id and the output, which cannot contain bytes. `masked_fields` applies, and
-tool messages and text with JSON objects are always masked. Use `output_keys` to keep a long history out of each result.
-
-**Limits.** Streaming and time travel are refused, but a node can call `pawl.emit`. Subgraphs cannot have static
-breakpoints, or set `checkpointer` to True or False. A replay does not restore a node's changes to the `context`.
+**Do not add, remove or reorder `@task` calls while threads are open.** See [all rules](../internals/agents.md#graphs).
 """
 
 import asyncio
@@ -28,17 +11,19 @@ import copy
 import json
 import re
 import sqlite3
+import sys
 import threading
 import uuid
 from collections.abc import Callable, Iterator
 from typing import Any, NoReturn, Unpack, cast
 
 from langchain_core.callbacks import BaseCallbackHandler
+from langchain_core.messages import convert_to_messages
 from langchain_core.runnables import RunnableConfig, ensure_config
 from langchain_core.runnables.config import merge_configs
 from langgraph.checkpoint.base import BaseCheckpointSaver
 from langgraph.checkpoint.memory import InMemorySaver
-from langgraph.checkpoint.serde.types import ERROR, INTERRUPT, RESUME
+from langgraph.checkpoint.serde.types import ERROR, INTERRUPT, RESUME, TASKS
 from langgraph.errors import GraphDrained, GraphInterrupt, GraphRecursionError, is_invalid_resume
 from langgraph.pregel import Pregel
 from langgraph.types import Command
@@ -46,10 +31,10 @@ from pydantic import ValidationError
 
 from pawl._agents.exact_types import apply_tags, pack_value
 from pawl._agents.provider_errors import end_retries_of_permanent_errors
-from pawl._agents.steps import Record, StepOptions, Unsupported, call_step, in_function_code, is_forward_only
-from pawl._errors import Defect, Exhausted, Failure, StepFailed, Terminal
-from pawl._in_function import raise_if_canceled
-from pawl._inline import InlineStep, inline_step, set_on_error
+from pawl._agents.steps import Record, StepOptions, Unsupported, check_options, in_function_code, is_forward_only
+from pawl._agents.tool_errors import call_effect_step, call_effect_step_async
+from pawl._errors import Defect, Exhausted, Failure, Terminal
+from pawl._inline import InlineStep, inline_step, set_on_error, set_repeat_advice
 from pawl._payload import MASKED_KEY
 from pawl._replay.branches import current_branch
 from pawl._replay.event_loop import TaskBranch
@@ -59,6 +44,8 @@ __all__ = ["DurableGraph"]
 
 _COMMAND = str(uuid.UUID(int=0))  # LangGraph stores the writes of a Command under this task id.
 _LATEST: RunnableConfig = {"configurable": {"checkpoint_id": None}}
+_OPTIONS = sorted({name for run in (Pregel.invoke, Pregel.stream) for name in run.__kwdefaults__ or ()})
+_RESOLVE_ADVICE = 'check it, and resolve with --error, or a --result like {"messages": [{"role":"ai","content":"OK"}]}'
 _SQLITE_FILE = "SELECT file FROM pragma_database_list WHERE name = 'main'"
 
 
@@ -88,6 +75,7 @@ class DurableGraph:
         on_error = options.pop("on_error", None)
         self.step: InlineStep[Any] = inline_step(f"{name}.graph", **cast(Record, options))
         set_on_error(self.step, on_error)
+        set_repeat_advice(self.step, "remove this repeat; to retry a slow graph, set the timeout of its DurableGraph")
 
     def invoke(self, input: Any, config: RunnableConfig | None = None, **options: Any) -> Any:
         """Like the graph's `invoke`, for a def function. Call its other methods, such as `get_state`, in a step."""
@@ -98,8 +86,8 @@ class DurableGraph:
                 if isinstance(current_attempt.get(), _GraphAttempt | None):
                     return graph.invoke(input, config, **options)
                 run = _Run(graph, config, options)
-                state = graph.get_state(run.thread)
-                start = run.plan(input, state, graph.get_state(state.parent_config or run.thread))
+                state, saved = graph.get_state(run.thread), saver.get_tuple(run.thread)
+                start = run.plan(input, saved, state, graph.get_state(state.parent_config or run.thread))
                 with run.guarded_graph() as guarded:
                     return guarded.invoke(start, run.config, **run.options)
 
@@ -107,12 +95,7 @@ class DurableGraph:
             return self._call_directly(execute)
         if isinstance(current_branch.get(), TaskBranch):
             raise Unsupported("invoke in an async def function", "await ainvoke, and use an async checkpointer")
-        raise_if_canceled()
-        try:
-            return self._restore(self.step(lambda: _record(execute()), input=self._input(input, config, options)))
-        except StepFailed:
-            raise_if_canceled()
-            raise
+        return self._load(call_effect_step(self.step, lambda: _record(execute()), self._input(input, config, options)))
 
     async def ainvoke(self, input: Any, config: RunnableConfig | None = None, **options: Any) -> Any:
         """Like the graph's `ainvoke`, for an async def function. The checkpointer must be async."""
@@ -123,16 +106,17 @@ class DurableGraph:
                 if isinstance(current_attempt.get(), _GraphAttempt | None):
                     return await graph.ainvoke(input, config, **options)
                 run = _AsyncRun(graph, config, options)
-                state = await graph.aget_state(run.thread)
+                state, saved = await graph.aget_state(run.thread), await saver.aget_tuple(run.thread)
                 if query := getattr(getattr(saver, "conn", None), "execute_fetchall", None):  # aiosqlite
                     _check_saver(saver if (await query(_SQLITE_FILE))[0][0] else None)
-                start = run.plan(input, state, await graph.aget_state(state.parent_config or run.thread))
+                start = run.plan(input, saved, state, await graph.aget_state(state.parent_config or run.thread))
                 with run.guarded_graph() as guarded:
                     return convert(await guarded.ainvoke(start, run.config, **run.options))
 
         if not in_function_code():
             return await self._call_directly(execute)
-        return self._restore(await call_step(self.step, lambda: execute(_record), self._input(input, config, options)))
+        record = await call_effect_step_async(self.step, lambda: execute(_record), self._input(input, config, options))
+        return self._load(record)
 
     def __getattr__(self, name: str) -> NoReturn:
         raise AttributeError(f"a DurableGraph has only invoke and ainvoke; outside a function, use its graph.{name}")
@@ -145,6 +129,7 @@ class DurableGraph:
     def _input(self, input: Any, config: RunnableConfig | None, options: Record) -> Record:
         if not is_forward_only():
             raise Unsupported("a graph in a classic function", "declare the function with @pawl.durable")
+        check_options("the invocation", options, _OPTIONS)
         settings = merge_configs(self.graph.config, config).get("configurable", {})
         if options.get("stream_mode", "values") != "values" or settings.get("checkpoint_id"):
             raise Unsupported("streaming or time travel", "remove stream_mode and checkpoint_id")
@@ -152,11 +137,12 @@ class DurableGraph:
             raise Unsupported("goto with interrupt_after", "a retry could skip the breakpoint, so call interrupt")
         return {"thread_id": str(settings.get("thread_id", ""))}
 
-    def _restore(self, record: Any) -> Any:
-        if not isinstance(record, dict) or "$output" not in record:  # A mock or an operator has supplied the output.
-            return record
-        value = json.loads(json.dumps(record["$output"]), object_hook=lambda item: item.get(MASKED_KEY, item))
-        return apply_tags(value, record.get("tags"), self.step.name)
+    def _load(self, record: Any) -> Any:
+        if isinstance(record, dict) and "$output" in record:
+            value = json.loads(json.dumps(record["$output"]), object_hook=lambda item: item.get(MASKED_KEY, item))
+            return apply_tags(value, record.get("tags"), self.step.name)
+        has_messages = isinstance(record, dict) and isinstance(record.get("messages"), list)  # from a mock or resolve
+        return record | {"messages": convert_to_messages(record["messages"])} if has_messages else record
 
 
 def _check_saver(saver: Any) -> None:
@@ -192,37 +178,54 @@ class _Run(BaseCallbackHandler):
     def __init__(self, graph: Any, config: Any, options: Record) -> None:
         _check_saver(graph.checkpointer)
         self.attempt, self.graph, self.options = attempt(), graph, {**options, "durability": "sync"}
-        key = self.attempt.idempotency_key
+        metadata = {"pawl_call": (key := self.attempt.idempotency_key), "pawl_entrypoint": next(iter(graph.nodes))}
         self.thread_id = str(merge_configs(graph.config, config).get("configurable", {}).get("thread_id", key))
         self.thread: RunnableConfig = {"configurable": {"thread_id": self.thread_id}}
-        self.config = merge_configs(config, self.thread, {"metadata": {"pawl_call": key}, "callbacks": [self]})
+        self.config = merge_configs(config, self.thread, {"metadata": metadata, "callbacks": [self]})
         self.step_context, self.lock, self.failures = contextvars.copy_context(), threading.Lock(), list[Exception]()
         self.at_breakpoint, self.is_command, self.answers = False, False, dict[str, Any]()
         self.stored, self.used_keys, self.writing = set[str](), set[str](), set[concurrent.futures.Future[None]]()
         self.scopes: dict[Any, tuple[str, str, dict[str, str]]] = {}  # by run id: task, tool call, the task's calls
 
-    def plan(self, input: Any, state: Any, parent: Any) -> Any:
+    def check_nodes(self, saved: Any, nodes: Any, channels: Any, entrypoint: str = "") -> None:
+        """Parks the call if a checkpoint has work for an unknown node, because LangGraph would skip that work."""
+        names = [entrypoint]
+        for name, value in [*saved.checkpoint["channel_values"].items(), *(item[1:] for item in saved.pending_writes)]:
+            if name == TASKS:
+                names += [send.node for send in (value if isinstance(value, list) else [value])]
+            elif name not in channels and (name.startswith("branch:to:") or (name.startswith("join:") and any(value))):
+                names.append(name.removeprefix("branch:to:"))
+        if missing := next((name for name in names if name and name not in nodes), None):
+            self.park(f"has work for the node {missing}, which the deployed graph lacks", "restore it, and retry")
+
+    def park(self, problem: str, advice: str = _RESOLVE_ADVICE) -> NoReturn:
+        raise Exhausted(f"the graph's thread {problem}; {advice}", type="ThreadConflict")
+
+    def plan(self, input: Any, saved: Any, state: Any, parent: Any) -> Any:
         """Returns the input that continues the thread. The step's checkpoint records where the call has started."""
+        has_started = (metadata := state.metadata or {}).get("pawl_call") == self.attempt.idempotency_key
+        if saved and (has_started or isinstance(input, Command | None)):  # A new input discards the thread's work.
+            self.check_nodes(saved, self.graph.nodes, self.graph.channels, metadata.get("pawl_entrypoint", ""))
         head, pending = state.config["configurable"].get("checkpoint_id"), sorted({i.id for i in state.interrupts})
         self.start = last_checkpoint() or {"base": head, "interrupts": pending, "counts": {}}
         checkpoint(self.start)
-        if (metadata := state.metadata or {}).get("pawl_call") == self.attempt.idempotency_key:
+        if has_started:
             before = self.options.get("interrupt_before") or self.graph.interrupt_before_nodes
             after = self.options.get("interrupt_after") or self.graph.interrupt_after_nodes
             for nodes, tasks in ((before, state.tasks), (after, parent.tasks if metadata["source"] == "loop" else ())):
                 self.at_breakpoint |= any(t.name != "__start__" and (nodes == "*" or t.name in nodes) for t in tasks)
             return None  # With this input, LangGraph would pass a static breakpoint that nobody has seen.
         if head != self.start["base"] or (not self.start["counts"] and pending != self.start["interrupts"]):
-            _park("has been advanced by another invocation")
+            self.park("has been advanced by another invocation")
         if input is None and not state.tasks:
-            _park("has no interrupted work to continue")
+            self.park("has no interrupted work to continue")
         input, self.is_command = copy.deepcopy(input), isinstance(input, Command)  # A replay would not modify it.
         if not self.is_command or (value := input.resume) is None:
             return input
         is_map = isinstance(value, dict) and value and all(re.fullmatch("[0-9a-f]{32}", str(key)) for key in value)
         self.answers = value if is_map else dict.fromkeys(self.start["interrupts"], value)
         if not self.answers.keys() <= set(ids := self.start["interrupts"]) or not (is_map or len(ids) == 1):
-            _park(f"has no interrupt that the resume identifies (pending: {len(ids)})")
+            self.park(f"has no interrupt that the resume identifies (pending: {len(ids)})")
         return Command(update=input.update, goto=input.goto, resume=self.answers)  # Ids cannot match a later interrupt.
 
     @contextlib.contextmanager
@@ -291,6 +294,9 @@ class _Run(BaseCallbackHandler):
             self.fail(Defect("a retry could skip a subgraph with checkpointer=True; remove that argument"))
         if saved and namespace and saved.metadata.get("lc_tool_call_id") != config["metadata"].get("lc_tool_call_id"):
             self.fail(Failure("the parallel tools of a node have started their subgraphs in another order"))
+        if saved and namespace and hasattr(loop := sys._getframe(2).f_locals.get("self"), "specs"):
+            with self.write():  # Only the calling PregelLoop knows a subgraph that a node invokes in its own code.
+                self.check_nodes(saved, cast(Any, loop).nodes, cast(Any, loop).specs)
         self.stored.add(saved and saved.checkpoint["id"])
         if saved is None or not self.is_command:
             return saved
@@ -355,13 +361,17 @@ class _GuardedSaver(BaseCheckpointSaver[Any]):
             self.check_parent(config, await super().aget_tuple(merge_configs(config, _LATEST)))
             return await super().aput(config, checkpoint, metadata, new_versions)
 
+    def without_partial_output(self, writes: Any) -> Any:
+        """If a node's router fails, LangGraph stores the node's output. A retry would then end the graph there."""
+        return list(writes)[next((index for index, write in enumerate(writes) if write[0] == ERROR), 0) :]
+
     def put_writes(self, config: RunnableConfig, writes: Any, task_id: str, task_path: str = "") -> None:
         with self.run.write():
-            super().put_writes(config, _without_partial_output(writes), task_id, task_path)
+            super().put_writes(config, self.without_partial_output(writes), task_id, task_path)
 
     async def aput_writes(self, config: RunnableConfig, writes: Any, task_id: str, task_path: str = "") -> None:
         with self.run.write():
-            await super().aput_writes(config, _without_partial_output(writes), task_id, task_path)
+            await super().aput_writes(config, self.without_partial_output(writes), task_id, task_path)
 
 
 class _GraphAttempt:
@@ -388,13 +398,3 @@ class _GraphAttempt:
             self.run.fail(Defect(f"this code has no stored checkpoint, so a retry would change its key; {advice}"))
         self.run.used_keys.add(task + call)
         return str(uuid.uuid5(uuid.NAMESPACE_OID, json.dumps([self.run.thread_id, task, call])))
-
-
-def _park(problem: str) -> NoReturn:
-    advice = "check its state, and resolve this call with --error, or with --result and the graph's output"
-    raise Exhausted(f"the graph's thread {problem}; {advice}", type="ThreadConflict")
-
-
-def _without_partial_output(writes: Any) -> Any:
-    """If a node's router fails, LangGraph stores the node's output. A retry would then end the graph at that node."""
-    return list(writes)[next((index for index, write in enumerate(writes) if write[0] == ERROR), 0) :]
