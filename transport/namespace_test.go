@@ -286,6 +286,10 @@ func TestSuggestedCommandsNameTheirNamespaceIfThereAreSeveral(t *testing.T) {
 	for name, x := range map[string]caller{"red": c.create("red"), "default": root} {
 		x.rpc("BuildService/Register", build).want(200, "`pawl --namespace "+name+" build promote shop/v1`")
 		x.try("BuildService/Promote", `{"name":"shop/v2"}`).want(404, "`pawl --namespace "+name+" build list`").without("`pawl build list`")
+		const report = `{"name":"report","version":1,"protocol":2,"triggers":{"triggers":[{"name":"daily","cron":{"expression":"0 0 1 1 *"}}]}}`
+		x.rpc("FunctionService/Register", report).want(200)
+		x.rpc("ScheduleService/Pause", `{"name":"report.daily"}`).want(200)
+		x.rpc("FunctionService/Register", report).want(200, "`pawl --namespace "+name+" schedule resume report.daily`")
 		for _, route := range []string{"POST /call/pay", "POST /api/workflow/pay"} {
 			x.send(route, "{}").want(409, "`pawl --namespace "+name+" build promote shop/v1`")
 		}

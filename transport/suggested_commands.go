@@ -23,6 +23,9 @@ var adviceFields = []protoreflect.Name{"warning", "warnings", "notes", "reasons"
 // adviceTextFields are the fields that hold the text of a structured warning or reason.
 var adviceTextFields = append([]protoreflect.Name{"message", "text"}, adviceFields...)
 
+// declarationFields are the fields of a registration's response whose elements have a warning.
+var declarationFields = []protoreflect.Name{"triggers", "settings", "declarations"}
+
 // suggestInResponse applies wire.SuggestIn to the advice of a response.
 func suggestInResponse(namespace string, response any) {
 	if m, ok := response.(proto.Message); ok {
@@ -40,6 +43,12 @@ func suggestInFields(namespace string, m protoreflect.Message, names []protorefl
 	case *apiv1.ErrorDetail:
 		advised.Message, advised.Advice = adviseIn(namespace, advised.Message, advised.Advice)
 		names = adviceFields
+	case *apiv1.RegisterFunctionResponse, *apiv1.RegisterStepsResponse:
+		names = declarationFields
+	case *apiv1.ListWorkersResponse:
+		for _, a := range advised.Advice {
+			a.Remedy = wire.SuggestIn(namespace, a.Remedy)
+		}
 	}
 	for _, name := range names {
 		f := m.Descriptor().Fields().ByName(name)
