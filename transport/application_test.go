@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
@@ -34,6 +35,20 @@ func TestWorkerNamesItsApplicationWithItsOwnPermissions(t *testing.T) {
 	s.expect(t, worker, promoteBuildCall, `{"name":"desk","take":true}`, 403, "definition.write")
 	s.expect(t, developer, promoteBuildCall, `{"name":"desk"}`, 400, "--take or --release")
 	s.expect(t, developer, promoteBuildCall, `{"name":"nobody","take":true}`, 400, "APPLICATION/ID")
-	s.expect(t, developer, registerApplicationCall, `{"name":"shop","steps":["pay"],"prune":true}`, 200, "function report", "trigger report.nightly")
+	s.expect(t, developer, registerApplicationCall, `{"name":"shop","steps":["pay"],"prune":true}`, 200, "function report")
 	s.expect(t, developer, promoteBuildCall, `{"name":"desk","take":true}`, 200, "takes the new work of pay, report")
+	s.expect(t, developer, registerApplicationCall, `{"name":"desk","steps":["pay"],"prune":true}`, 200, "trigger report.nightly")
+}
+
+func TestFirstBuildKeepsTheNamesOfItsApplication(t *testing.T) {
+	s := serveEnforced(t)
+	admin := s.account("root", access.RoleAdmin)
+	s.commit(&fsm.RecordProgram{Program: fsm.Program{Functions: []string{"report.v1", "ticket.v1"}, Steps: []string{"pay"}, Application: "desk", Worker: "d"}})
+	s.expect(t, admin, registerApplicationCall, applicationWith("shop", "pay", false), 200)
+	s.expect(t, admin, registerApplicationCall, applicationWith("desk", "pay", false), 200)
+	s.expect(t, admin, registerBuildCall, buildWith("shop/a", "pay"), 200)
+	s.expect(t, admin, promoteBuildCall, `{"name":"shop/a","force":true}`, 200)
+	if v := s.latest(); v.QueueOwner("pay") != "shop" || v.QueueOwner("report.v1") != "shop" {
+		t.Errorf("got the owners %q and %q, want shop", v.QueueOwner("pay"), v.QueueOwner("report.v1"))
+	}
 }

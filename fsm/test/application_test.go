@@ -282,6 +282,25 @@ func TestNamedApplicationAndBuildsAreOwnersAlike(t *testing.T) {
 	w.wantIn("desk", "pay")
 }
 
+func TestApplicationAdoptsPinnedBuildsAndReturns(t *testing.T) {
+	w := twoApplications(t)
+	w.must(buildWith("shop/1", "f.v1", "lib.v1", "pay", "undo"))
+	w.must(&command.PromoteBuild{Build: "shop/1", Percent: 100, Foreign: []string{"pay", "undo"}})
+	if got := view.Snapshot(w.a).QueueOwner("pay"); got != "shop" {
+		t.Fatalf("got the owner %q, want the build to keep the step of its named program", got)
+	}
+	f := w.run("shop/1:f.v1")
+	f.record(ownCall("pay"), ownCall("pay__2"))
+	w.succeed("shop/1:pay")
+	w.promote("shop/none", 100)
+	wantRejected(t, w.do(&command.UpgradeExecution{Exec: f.id, Build: "shop"}), command.Conflict, "--build shop/none")
+	w.must(&command.UpgradeExecution{Exec: f.id, Build: "shop/none"})
+	w.complete(w.wantIn("shop", "pay"), `{}`)
+	w.runIn("shop", "f.v1").then(command.ThenFail)
+	w.wantIn("shop", "undo")
+	w.wantDrained("shop/1", true)
+}
+
 func (w buildRig) runFunction(function string, q command.Queue) protocol2Run {
 	w.t.Helper()
 	w.start(function, `{}`)
@@ -335,8 +354,10 @@ func TestOnlyPruningRemovesTheTriggerOfANamedApplication(t *testing.T) {
 	whole.Prune, whole.Functions[0].Triggers, whole.Functions[1].Triggers = true, cronTriggers("f", "daily"), cronTriggers("renamed", "hourly")
 	w.must(whole)
 	want("f", "daily")
-	want("lib")
 	want("renamed", "hourly")
+	want("lib", "hourly") // It may be moving to desk.
+	w.must(&command.ChangeApplication{Name: "desk", Release: []string{"lib"}})
+	want("lib")
 
 	w.must(&command.DeleteSchedule{Name: "f.daily"})
 	set("shop", "f", "weekly")

@@ -30,7 +30,7 @@ func (r *Report) builds(ctx context.Context, n *node) {
 func (r *Report) build(b *apiv1.Build) {
 	start := "start a worker with PAWL_BUILD=" + b.Name
 	if b.Name == b.Application+"/none" {
-		start = "start a worker without PAWL_BUILD"
+		start = "start a worker without PAWL_BUILD (or with PAWL_BUILD=" + b.Application + " if its workers had that name)"
 	}
 	if w := b.Waker; w.GetProblem() != "" && b.Status != apiv1.Build_DRAINED {
 		r.add(Warning, "", fmt.Sprintf("the waker of build %s is failing: %s", b.Name, w.Problem),

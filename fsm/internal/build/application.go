@@ -48,7 +48,8 @@ func checkMoveToApplication(s *state.State, c *state.Change) *command.Rejection 
 	case e.Function == nil:
 		return RefuseMove(e, "it is not a function, so its tasks go to the owners of their names")
 	case !UsesPlainQueues(e.Build()):
-		return RefuseMove(e, "it is pinned to build ", e.Build(), ", so it can move only to another build")
+		return RefuseMove(e, "it is pinned to build ", e.Build(), ", so it can move only to another build").
+			Advise("; for the named workers of its own application, use ", state.AdviseMove(e.ID, NoBuildOf(ApplicationOf(e.Build()))).If("it should stay in its application"))
 	case !s.DeclarersOf(state.CodeName{Name: name}).Has(c.Build) && !(e.ForwardOnly() && e.Compensating()):
 		return RefuseMove(e, "application ", c.Build, " does not declare function ", command.Quote(name))
 	}

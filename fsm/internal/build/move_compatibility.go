@@ -22,16 +22,35 @@ type codeCheck struct {
 	operation string
 }
 
+// hasReturned reports whether the target stands for workers without a build that have become current again. Their
+// application then owns no name, so they are expected to serve every name without an owner.
+func (x *codeCheck) hasReturned(n state.CodeName) bool {
+	return command.IsNoBuild(x.target) && HasReturnedToNoBuild(x.s, x.target) && x.s.OwnerOf(n) == "" && x.s.Since(command.NamedApplications)
+}
+
+// version is DeclaredVersion for the target.
+func (x *codeCheck) version(function string, version int32) int32 {
+	if x.hasReturned(state.CodeName{Name: function}) {
+		return PlainVersion(x.s, function, version)
+	}
+	return DeclaredVersion(x.s, x.target, function, version)
+}
+
+// serves is declaresStep for the target.
+func (x *codeCheck) serves(step string) bool {
+	return x.hasReturned(state.CodeName{Name: step, Step: true}) || declaresStep(x.s, x.target, step)
+}
+
 func (x *codeCheck) ownCode(c *state.Change) *command.Rejection {
 	s, p := x.s, x.s.PlanOf(x.e)
 	if x.e.ID == c.E.ID {
 		p = c.NewPlan(s)
 	}
 	const versionChanges = "the version should change too"
-	switch highest := DeclaredVersion(s, x.target, p.Name, 0); {
+	switch highest := x.version(p.Name, 0); {
 	case c.Op == state.OpCompensate, x.e.ForwardOnly() && x.e.Compensating(): // The function does not run again.
 		return nil
-	case !RunsIn(s, x.e, x.target), !p.Function && declaresStep(s, x.target, p.Name), p.Function && DeclaredVersion(s, x.target, p.Name, p.Version) != 0:
+	case !RunsIn(s, x.e, x.target), !p.Function && x.serves(p.Name), p.Function && x.version(p.Name, p.Version) != 0:
 		return nil
 	case highest == 0 && x.e.ForwardOnly() && x.e.Canceling():
 		return x.lacks(command.Quote(p.Name)).Advise("; to run only its compensations there, first run ", state.AdviseForcedCancel(x.e.ID).If("only its compensations should run"))
@@ -133,7 +152,7 @@ func (x *codeCheck) compensation(row *state.RecordedCompensation) *command.Rejec
 	case name == "":
 	case !row.Call.Child:
 		return x.step(role, name, row.Call.Domain, row.Call.Domain == "" && routedStepOf(x.s, x.e, row) == "" && RunsIn(x.s, x.e, x.target))
-	case declares(x.target):
+	case x.version(name, 0) != 0:
 	case slices.ContainsFunc(x.sources, declares), x.deletedSourceServed(queueOfFunction(x.s, name, row.Call.Version)):
 		return x.lacksCall(role, command.Quote(name))
 	}
@@ -151,7 +170,7 @@ func (x *codeCheck) step(role, name, domain string, own bool) *command.Rejection
 		return RefuseMove(x.e, role, command.Quote(name), " is pinned to the step domain of a worker")
 	case domain != "" && slices.ContainsFunc(x.sources, inDomain) && !inDomain(x.target):
 		return x.lacksCall(role, command.Quote(name), " in a step domain")
-	case domain != "", declaresStep(x.s, x.target, name):
+	case domain != "", x.serves(name):
 	case own, len(x.sources) == 0 && !command.IsNoBuild(x.target) && x.wasRemoved(name), x.deletedSourceServed(name),
 		slices.ContainsFunc(x.sources, func(build string) bool { return declaresStep(x.s, build, name) }):
 		return x.lacksCall(role, command.Quote(name))

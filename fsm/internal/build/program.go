@@ -95,19 +95,46 @@ func (h ProgramHistory) IsReplaced(p *state.RecordedProgram) bool {
 	})
 }
 
-// CurrentPrograms returns the recorded programs that have no domain, and that no other has replaced.
+// CurrentPrograms returns the recorded programs that have no domain, and that no other program or name has replaced.
 func CurrentPrograms(s *state.State) (list []state.RecordedProgram) {
 	history := ReadProgramHistory(s)
 	for _, p := range s.Programs.All() {
-		if !p.InDomain && !history.IsReplaced(&p) {
+		if !p.InDomain && !history.IsReplaced(&p) && !HasBeenNamed(s, &p.Program) {
 			list = append(list, p)
 		}
 	}
 	return list
 }
 
-// BelongsTo reports whether an application owns a function of a program, or one of its steps if it has no function.
+// IdentityOf returns the functions of a program, or its steps if it has none.
+func IdentityOf(p *command.Program) (names []state.CodeName) {
+	all := *p
+	all.Polls = false
+	for _, n := range identifyingNames(&all) {
+		names = append(names, n.CodeName)
+	}
+	return names
+}
+
+// HasBeenNamed reports whether a named application has adopted an unnamed program.
+func HasBeenNamed(s *state.State, p *command.Program) bool {
+	if p.Application != "" || !s.HasNamedApplications() || len(p.Functions)+len(p.Steps) == 0 {
+		return false
+	}
+	identity := IdentityOf(p)
+	first := s.DeclarersOf(identity[0])
+	return slices.ContainsFunc(slices.Concat(first.Private, first.Shared), func(app string) bool {
+		declaresAll := !slices.ContainsFunc(identity, func(n state.CodeName) bool { return !s.DeclarersOf(n).Has(app) })
+		return declaresAll && (len(p.Functions) > 0 || first.Owner == app)
+	})
+}
+
+// BelongsTo reports whether a program has the name of an application. An unnamed program belongs to it if the application
+// owns one of its functions, or one of its steps if it has no function.
 func BelongsTo(s *state.State, p *command.Program, app string) bool {
+	if p.Application != "" {
+		return p.Application == app
+	}
 	names := p.Functions
 	if len(names) == 0 {
 		names = p.Steps
@@ -119,7 +146,7 @@ func BelongsTo(s *state.State, p *command.Program, app string) bool {
 func OtherProgramHas(s *state.State, app, step string) bool {
 	var history *ProgramHistory // Most steps have no such program, so it is read only when needed.
 	for _, p := range s.Programs.All() {
-		if p.InDomain || !ProgramHas(&p.Program, state.CodeName{Name: step, Step: true}) || app != "" && BelongsTo(s, &p.Program, app) {
+		if p.InDomain || !ProgramHas(&p.Program, state.CodeName{Name: step, Step: true}) || app != "" && BelongsTo(s, &p.Program, app) || HasBeenNamed(s, &p.Program) {
 			continue
 		}
 		if history == nil {

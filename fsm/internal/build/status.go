@@ -1,6 +1,7 @@
 package build
 
 import (
+	"cmp"
 	"iter"
 	"math"
 	"slices"
@@ -83,7 +84,7 @@ func QueuesByBuild(s *state.State) map[string][]*state.Queue {
 			groups[q.Build] = append(groups[q.Build], q)
 			continue
 		}
-		if app := QueueOwner(s, string(q.Name)); app != "" {
+		if app := cmp.Or(QueueOwner(s, string(q.Name)), s.ApplicationName(q.Owner)); s.Applications.Has(app) {
 			groups[NoBuildOf(app)] = append(groups[NoBuildOf(app)], q)
 		}
 	}

@@ -92,7 +92,8 @@ func releaseNames(s *state.State, c *command.ChangeApplication) *command.Rejecti
 	return nil
 }
 
-// undeclare removes an application from the declarers of a name, and deletes the triggers that it has set.
+// undeclare removes an application from the declarers of a name. The triggers of a function stay while another
+// application declares it, because the function may be moving there, and must not miss an event.
 func undeclare(s *state.State, app string, n state.CodeName) *command.Rejection {
 	d := s.DeclarersOf(n)
 	storeDeclarers(s, n, withoutDeclarer(d, app))
@@ -100,7 +101,7 @@ func undeclare(s *state.State, app string, n state.CodeName) *command.Rejection 
 		s.StepRecords.Drop(state.StepKey{Step: n.Name, Declarer: app})
 		return nil
 	}
-	if d.Owner != app || s.ManagingBuild(n.Name) != "" {
+	if d.Owner == "" || s.Declarers.Has(n) || s.ManagingBuild(n.Name) != "" {
 		return nil
 	}
 	return trigger.ApplyChanges(s, trigger.PlanChanges(s, &command.SetTriggers{Function: n.Name}).Changes)

@@ -88,7 +88,7 @@ func newClaim(s *state.State, c *command.RegisterApplication) *claim {
 		if p.Application != "" || p.InDomain {
 			return
 		}
-		identity := identityOf(p)
+		identity := build.IdentityOf(p)
 		adopts := !slices.ContainsFunc(identity, func(n state.CodeName) bool { return !listed[n] && !s.DeclarersOf(n).Has(c.Name) }) &&
 			(len(p.Functions) > 0 || len(c.Functions) == 0 || c.Prune)
 		isForeign := !adopts && isCurrent && !isAdopted(s, p)
@@ -108,25 +108,9 @@ func newClaim(s *state.State, c *command.RegisterApplication) *claim {
 	return x
 }
 
-// identityOf returns the functions of a program, or its steps if it has none.
-func identityOf(p *command.Program) []state.CodeName {
-	if len(p.Functions) > 0 {
-		return codeNames(command.Program{Functions: p.Functions})
-	}
-	return codeNames(*p)
-}
-
 // isAdopted reports whether a named application or a build has replaced an unnamed program.
 func isAdopted(s *state.State, p *command.Program) bool {
-	identity := identityOf(p)
-	if len(identity) == 0 || !slices.ContainsFunc(identity, func(n state.CodeName) bool { return s.OwnerOf(n) == "" }) {
-		return true
-	}
-	first := s.DeclarersOf(identity[0])
-	return slices.ContainsFunc(slices.Concat(first.Private, first.Shared), func(app string) bool {
-		declaresAll := !slices.ContainsFunc(identity, func(n state.CodeName) bool { return !s.DeclarersOf(n).Has(app) })
-		return declaresAll && (len(p.Functions) > 0 || first.Owner == app)
-	})
+	return build.HasBeenNamed(s, p) || !slices.ContainsFunc(build.IdentityOf(p), func(n state.CodeName) bool { return s.OwnerOf(n) == "" })
 }
 
 // declare adds the application to the declarers of a name, and reports whether that has changed them.

@@ -75,6 +75,9 @@ func setShares(s *state.State, c *command.PromoteBuild, before state.Application
 // keep that decision, even if the other program has no worker at that moment.
 func IsForeignStep(s *state.State, c *command.PromoteBuild, n state.CodeName) bool {
 	app, owner := build.ApplicationOf(c.Build), s.OwnerOf(n)
+	if owner == "" && s.DeclarersOf(n).Owner == app { // The build replaces the named program that owns the step.
+		return false
+	}
 	return n.Step && !c.Take && owner != app && (owner != "" || otherNamedOwner(s, n, app) != "" || slices.Contains(c.Foreign, n.Name) || build.PromotedBuildHas(s, app, n))
 }
 

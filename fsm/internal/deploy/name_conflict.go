@@ -191,10 +191,10 @@ func NameConflicts(s *state.State) (list []NameConflict) {
 	return list
 }
 
-// namesOfOthers returns the names that an application owns, and that a recently seen program with other functions declares.
+// namesOfOthers returns the names that an application owns, and that a recently seen, unnamed program with other functions declares.
 func namesOfOthers(s *state.State, p *state.RecordedProgram) (list []NameConflict) {
 	unowned := func(queue string) bool { return build.QueueOwner(s, queue) == "" }
-	if s.Now-p.Seen > build.ProgramAbsence || !slices.ContainsFunc(p.Functions, unowned) {
+	if p.Application != "" || s.Now-p.Seen > build.ProgramAbsence || !slices.ContainsFunc(p.Functions, unowned) {
 		return nil
 	}
 	add := func(n state.CodeName) {

@@ -143,8 +143,7 @@ func CollectPrograms(s *state.State) {
 	}
 	for _, p := range absent {
 		moved := len(p.Functions) == 0 && !slices.ContainsFunc(p.Steps, func(step string) bool { return !declared[step] && build.QueueOwner(s, step) == "" })
-		adopted := slices.ContainsFunc(p.Functions, func(queue string) bool { return build.QueueOwner(s, queue) != "" }) ||
-			p.Application == "" && s.HasNamedApplications() && isAdopted(s, &p.Program)
+		adopted := slices.ContainsFunc(p.Functions, func(queue string) bool { return build.QueueOwner(s, queue) != "" }) || build.HasBeenNamed(s, &p.Program)
 		if (p.InDomain || moved || adopted || history.IsReplaced(&p)) && !hasOpenExecution(s, &p) {
 			s.Programs.Drop(p.ID())
 		}

@@ -49,6 +49,11 @@ func moveToBuild(s *state.State, c *state.Change, e *state.Execution) {
 			p.Retained = append(p.Retained, target)
 		}
 	})
+	if e.Function != nil && e.Build() == target {
+		if e.Function.Application = 0; command.IsNoBuild(target) && s.IsNamedApplication(app) {
+			e.Function.Application = command.ApplicationCaller(app)
+		}
+	}
 	build.MoveEarlierWork(s, e, target, build.IsDrain(c), c.Move.Tasks)
 	RerouteTasks(s, e)
 }

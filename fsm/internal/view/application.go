@@ -94,3 +94,11 @@ func (v View) EntityTypesOf(functions []string) (types []string) {
 	}
 	return types
 }
+
+// HasPinnedBuild reports whether a pinned build of an application is current. It has then replaced the named program.
+//
+//go:noinline
+func (v View) HasPinnedBuild(app string) bool {
+	a, _ := StateOf(v).Applications.Get(app)
+	return !build.UsesPlainQueues(a.Current)
+}

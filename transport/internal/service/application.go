@@ -91,18 +91,22 @@ func connectedPrograms(workers queueWorkers, c *fsm.RegisterApplication) (list [
 // ownerWarnings names the functions of a registration whose starts go to another owner. A step with another owner is
 // common, so only "pawl doctor" reports that.
 func ownerWarnings(v fsm.View, c *fsm.RegisterApplication) (warnings []string) {
-	if current := v.PromotedBuilds(c.Name)[0]; current != "" && !isNoBuild(current) {
+	if current := v.PromotedBuilds(c.Name)[0]; v.HasPinnedBuild(c.Name) {
 		return []string{fmt.Sprintf("build %s is current, so this worker gets no new executions; to stop using pinned builds, run `pawl build promote %s/%s`", current, c.Name, fsm.NoBuild)}
 	}
-	byOwner := map[string][]string{}
+	byOwner, cause := map[string][]string{}, "it owns none of its functions, so check the spelling of its name"
 	for _, n := range fsm.RegisteredNames(c) {
-		if d, _ := v.Declarers(n); !n.Step && d.Owner != c.Name {
+		switch d, _ := v.Declarers(n); {
+		case n.Step:
+		case d.Owner == c.Name:
+			cause = "that is right for a library function"
+		default:
 			byOwner[d.Owner] = append(byOwner[d.Owner], n.Name)
 		}
 	}
 	for _, owner := range slices.Sorted(maps.Keys(byOwner)) {
 		warnings = append(warnings, fmt.Sprintf("%s receives the starts and triggers of %s, so application %q runs only the calls of its own functions; "+
-			"that is right for a library function; to transfer all names that it declares, run `pawl build promote %[3]s --take`", worker.DescribeOwner(owner), listNames(byOwner[owner]), c.Name))
+			"%s; to transfer all names that it declares, run `pawl build promote %[3]s --take`", worker.DescribeOwner(owner), listNames(byOwner[owner]), c.Name, cause))
 	}
 	return warnings
 }
@@ -219,9 +223,9 @@ func (b *builds) deleteApplication(ctx context.Context, req *apiv1.DeleteBuildRe
 	return &apiv1.DeleteBuildResponse{Position: out.Position.String()}, nil
 }
 
-// listApplications returns the named applications, or only one of them if its name is given.
+// listApplications returns the named applications that no pinned build has replaced, or only one of them if its name is given.
 func (b *builds) listApplications(ctx context.Context, v fsm.View, only string) (list []*apiv1.NamedApplication) {
-	names := slices.DeleteFunc(v.NamedApplications(), func(name string) bool { return only != "" && name != only })
+	names := slices.DeleteFunc(v.NamedApplications(), func(name string) bool { return only != "" && name != only || v.HasPinnedBuild(name) })
 	if len(names) == 0 {
 		return nil
 	}

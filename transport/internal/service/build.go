@@ -101,6 +101,8 @@ type queueWorkers struct {
 	names     map[fsm.Queue][]string
 	all       []node.Worker // including unresponsive workers
 	unreached []string      // the nodes that did not report their workers
+	// applications has the names of the workers' named applications.
+	applications map[fsm.CallerID]string
 }
 
 func findQueueWorkers(ctx context.Context, n *node.Node) (found queueWorkers) {
@@ -108,8 +110,12 @@ func findQueueWorkers(ctx context.Context, n *node.Node) (found queueWorkers) {
 		return found
 	}
 	all, unreached := n.Workers(ctx)
-	found = queueWorkers{names: map[fsm.Queue][]string{}, all: all, unreached: unreached}
+	found = queueWorkers{names: map[fsm.Queue][]string{}, all: all, unreached: unreached, applications: map[fsm.CallerID]string{}}
+	v, _ := n.Gate.Stale(ctx)
 	for _, w := range all {
+		if w.IsNamed() {
+			found.applications[fsm.ApplicationAmong(w.Functions)] = v.ApplicationAmong(w.Functions)
+		}
 		if w.Silent == 0 || w.Polls && w.Silent <= worker.PollerShown {
 			for _, q := range w.Queues {
 				found.names[q] = append(found.names[q], wire.ValidText(w.Name))

@@ -24,7 +24,7 @@ func queuesOf(p *fsm.Program) []string { return slices.Concat(p.Functions, p.Ste
 func (found queueWorkers) unpinned() []*fsm.Program {
 	var streams []fsm.Program
 	for _, stream := range found.all {
-		p := fsm.Program{Worker: wire.ValidText(stream.Name)}
+		p := fsm.Program{Worker: wire.ValidText(stream.Name), Application: found.applications[fsm.ApplicationAmong(stream.Functions)]}
 		for _, q := range stream.Queues {
 			switch {
 			case strings.ContainsAny(string(q), ":$") || stream.Polls && stream.Silent > worker.PollerShown:
@@ -50,7 +50,7 @@ func mergeByWorker(programs []fsm.Program, group func(*fsm.Program) string) (mer
 	for _, p := range programs {
 		key := p.Worker + "\x00" + group(&p)
 		if byKey[key] == nil && len(p.Functions)+len(p.Steps) > 0 {
-			byKey[key] = &fsm.Program{Worker: p.Worker}
+			byKey[key] = &fsm.Program{Worker: p.Worker, Application: p.Application}
 		}
 		if m := byKey[key]; m != nil {
 			m.Functions, m.Steps = append(m.Functions, p.Functions...), append(m.Steps, p.Steps...)
@@ -74,6 +74,9 @@ func comparePrograms(v fsm.View, b *apiv1.Build, workers queueWorkers, c *fsm.Pr
 	isUnowned := func(q string) bool { return v.QueueOwner(q) == "" }
 	var added []string // the names that the build takes from a program which the application has partly adopted
 	for i, p := range slices.Concat(connected, recordedPrograms(v)) {
+		if p.Application != "" && p.Application != b.Application { // State knows which names it owns.
+			continue
+		}
 		common, others := partition(p.Functions, func(q string) bool { return declaresFunction(b, q) })
 		steps, otherSteps := partition(p.Steps, func(q string) bool { return slices.Contains(b.Steps, q) })
 		if len(p.Functions) == 0 && (hasStepWorker || c.Take) {
@@ -82,7 +85,7 @@ func comparePrograms(v fsm.View, b *apiv1.Build, workers queueWorkers, c *fsm.Pr
 		taken, _ := partition(common, isUnowned)
 		switch {
 		case v.ProgramBelongsTo(p, b.Application):
-			if names, _ := partition(slices.Concat(common, steps), isUnowned); !c.Take && slices.ContainsFunc(others, isUnowned) {
+			if names, _ := partition(slices.Concat(common, steps), isUnowned); !c.Take && p.Application == "" && slices.ContainsFunc(others, isUnowned) {
 				added = append(added, names...)
 			}
 		case len(common) == 0:

@@ -64,6 +64,11 @@ func UnservedTriggers(v fsm.View, all []node.Worker, function string) *apiv1.Ser
 		return nil
 	}
 	removal := "delete its schedules and event handlers"
+	if d.Owner != "" && !d.Has(d.Owner) && len(d.Private) > 0 {
+		return &apiv1.ServiceAdvice{
+			Problem: fmt.Sprintf("application %q no longer declares function %q, so the executions of its triggers (%s) wait for a new owner", d.Owner, function, strings.Join(names, ", ")),
+			Remedy:  fmt.Sprintf("if the function has moved to %q, run `pawl build promote %[1]s --take`", d.Private[0])}
+	}
 	if d.Owner != "" {
 		removal = fmt.Sprintf("call register with the option prune, or run `pawl build promote %s --release %s`", d.Owner, function)
 	}
@@ -103,6 +108,9 @@ func serviceAdvice(v fsm.View, all []node.Worker, complete bool, now fsm.Millis)
 
 // ownerAdvice reports the names that an application serves, and whose owner does not.
 func ownerAdvice(v fsm.View, all []node.Worker, app string, complete bool) (list []*apiv1.ServiceAdvice) {
+	if v.HasPinnedBuild(app) {
+		return nil
+	}
 	own, unnamed := OfApplication(all, app), OfApplication(all, "")
 	for _, n := range v.DeclaredBy(app) {
 		switch d, _ := v.Declarers(n); {
