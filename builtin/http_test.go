@@ -386,7 +386,7 @@ func TestCallsOverTLSCheckWhoAnswers(t *testing.T) {
 	s.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
 	s.StartTLS()
 	defer s.Close()
-	input := `{"uri": "` + s.URL + `", "method": "GET"}`
+	input := `{"uri": "` + s.URL + `", "method": "GET", "connectionTimeOut": 600000}` // Loading the system's certificates can be slow.
 	fails(t, loopback(t), input, "certificate")
 	c := loopback(t)
 	c.Transport.(*http.Transport).TLSClientConfig = &tls.Config{RootCAs: s.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs}

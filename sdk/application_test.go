@@ -64,7 +64,7 @@ func TestHandlerRefusesANameWithoutAnID(t *testing.T) {
 
 func TestEachCallWarningIsLoggedOnceWithBoundedMemory(t *testing.T) {
 	var out strings.Builder
-	c := &Client{log: slog.New(slog.NewTextHandler(&out, nil))}
+	c := &Client{log: slog.New(slog.NewTextHandler(&out, nil)), callWarnings: new(loggedTexts)}
 	const texts = 2*maxLoggedTexts + 1
 	for i := range texts {
 		receipt := &apiv1.CallReceipt{Warning: fmt.Sprint("warning ", i)}

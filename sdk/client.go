@@ -47,7 +47,7 @@ type Client struct {
 	caller      *caller
 	features    atomic.Pointer[[]string] // that the cluster has confirmed
 
-	callWarnings loggedTexts
+	callWarnings *loggedTexts // A pointer keeps Client comparable.
 
 	definitions  apiv1client.DefinitionServiceClient
 	policies     apiv1client.PolicyServiceClient
@@ -173,7 +173,7 @@ func newClient(opts []Option) (*Client, error) {
 	if ns.keepalive, err = newKeepalive(o.keepaliveTimeout); err != nil {
 		return nil, err
 	}
-	c := &Client{namespace: namespace, nodes: ns, log: o.log, outage: &outageLog{log: o.log, nodes: ns}}
+	c := &Client{namespace: namespace, nodes: ns, log: o.log, outage: &outageLog{log: o.log, nodes: ns}, callWarnings: new(loggedTexts)}
 	if c.credentials, err = newCredentials(ns, &o); err != nil {
 		return nil, err
 	}

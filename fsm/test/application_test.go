@@ -153,6 +153,18 @@ func TestNameAdoptsARunningProgram(t *testing.T) {
 	w.wantIn("shop", "undo")
 }
 
+func TestAdoptedProgramDoesNotGetAPrunedNameBack(t *testing.T) {
+	w := newBuildRig(t)
+	w.name("", "f.v1", "moved.v1", "pay")
+	w.name("shop", "f.v1", "moved.v1", "pay")
+	whole := applicationWith("shop", "f.v1", "pay")
+	whole.Prune = true
+	w.must(whole)
+	w.name("desk", "moved.v1")
+	w.wantOwner(state.CodeName{Name: "moved"}, "desk")
+	w.wantPrograms("worker-of-f.v1", "worker-of-moved.v1")
+}
+
 func TestNameTakesNothingFromAnotherProgram(t *testing.T) {
 	w := newBuildRig(t)
 	w.name("", "g.v1", "lib.v1", "pay", "undo")

@@ -118,15 +118,11 @@ func IdentityOf(p *command.Program) (names []state.CodeName) {
 
 // HasBeenNamed reports whether a named application has adopted an unnamed program.
 func HasBeenNamed(s *state.State, p *command.Program) bool {
-	if p.Application != "" || !s.HasNamedApplications() || len(p.Functions)+len(p.Steps) == 0 {
+	if p.Application != "" || !s.HasNamedApplications() {
 		return false
 	}
-	identity := IdentityOf(p)
-	first := s.DeclarersOf(identity[0])
-	return slices.ContainsFunc(slices.Concat(first.Private, first.Shared), func(app string) bool {
-		declaresAll := !slices.ContainsFunc(identity, func(n state.CodeName) bool { return !s.DeclarersOf(n).Has(app) })
-		return declaresAll && (len(p.Functions) > 0 || first.Owner == app)
-	})
+	recorded, _ := s.Programs.Get(p.ID())
+	return recorded.AdoptedBy != ""
 }
 
 // BelongsTo reports whether a program has the name of an application. An unnamed program belongs to it if the application

@@ -123,14 +123,18 @@ func deleteApplication(s *state.State, app string) {
 		}
 		storeDeclarers(s, n, d)
 	}
-	var programs []uint64
-	for id, p := range s.Programs.All() {
-		if p.Application == app {
-			programs = append(programs, id)
+	var programs []state.RecordedProgram
+	for _, p := range s.Programs.All() {
+		if p.Application == app || p.AdoptedBy == app {
+			programs = append(programs, p)
 		}
 	}
-	for _, id := range programs {
-		s.Programs.Drop(id)
+	for _, p := range programs {
+		if p.AdoptedBy = ""; p.Application == app {
+			s.Programs.Drop(p.ID())
+		} else {
+			s.Programs.Put(p.ID(), p)
+		}
 	}
 	dropStepRecords(s, app)
 	s.NamedApplications.Drop(command.ApplicationCaller(app))

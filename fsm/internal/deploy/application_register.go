@@ -31,8 +31,12 @@ func RegisterApplication(s *state.State, c *command.RegisterApplication) (comman
 	if rej := x.refuseForeignEntities(); rej != nil {
 		return command.Result{}, rej
 	}
-	changed := !known
+	changed := !known || len(x.newlyAdopted) > 0
 	s.NamedApplications.Put(id, c.Name)
+	for _, p := range x.newlyAdopted {
+		p.AdoptedBy = c.Name
+		s.Programs.Put(p.ID(), p)
+	}
 	for _, n := range x.names {
 		changed = x.declare(n) || changed
 	}
@@ -75,6 +79,8 @@ type claim struct {
 	// each with one of their workers.
 	adopted map[state.CodeName]bool
 	foreign map[state.CodeName]string
+	// newlyAdopted has the records of the adopted programs that no application had adopted before.
+	newlyAdopted []state.RecordedProgram
 }
 
 func newClaim(s *state.State, c *command.RegisterApplication) *claim {
@@ -84,12 +90,12 @@ func newClaim(s *state.State, c *command.RegisterApplication) *claim {
 	for _, n := range x.names {
 		listed[n] = true
 	}
-	compare := func(p *command.Program, isCurrent bool) {
+	compare := func(p *command.Program, isCurrent bool) (adopts bool) {
 		if p.Application != "" || p.InDomain {
-			return
+			return false
 		}
 		identity := build.IdentityOf(p)
-		adopts := !slices.ContainsFunc(identity, func(n state.CodeName) bool { return !listed[n] && !s.DeclarersOf(n).Has(c.Name) }) &&
+		adopts = !slices.ContainsFunc(identity, func(n state.CodeName) bool { return !listed[n] && !s.DeclarersOf(n).Has(c.Name) }) &&
 			(len(p.Functions) > 0 || len(c.Functions) == 0 || c.Prune)
 		isForeign := !adopts && isCurrent && !isAdopted(s, p)
 		for _, n := range codeNames(*p) {
@@ -97,10 +103,13 @@ func newClaim(s *state.State, c *command.RegisterApplication) *claim {
 				x.foreign[n] = p.Worker
 			}
 		}
+		return adopts
 	}
 	history := build.ReadProgramHistory(s)
 	for _, p := range s.Programs.All() {
-		compare(&p.Program, !history.IsReplaced(&p))
+		if compare(&p.Program, !history.IsReplaced(&p)) && p.AdoptedBy == "" {
+			x.newlyAdopted = append(x.newlyAdopted, p)
+		}
 	}
 	for i := range c.Connected {
 		compare(&c.Connected[i], true)

@@ -216,6 +216,8 @@ type RecordedProgram struct {
 	// First and Last are the log indexes at which it last became the newest code, and last had a worker. Seen is the time of its last record.
 	First, Last uint64
 	Seen        types.Millis
+	// AdoptedBy is the named application that has replaced this unnamed program, or "".
+	AdoptedBy string
 }
 
 func programFields(f *store.Codec, id *uint64, p *RecordedProgram) {
@@ -224,6 +226,7 @@ func programFields(f *store.Codec, id *uint64, p *RecordedProgram) {
 	store.Num(f, 3, &p.First)
 	store.Num(f, 4, &p.Last)
 	store.Signed(f, 5, &p.Seen)
+	store.Str(f, 6, &p.AdoptedBy)
 }
 
 // OwnerOf returns the application that owns a name, or "".

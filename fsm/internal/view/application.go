@@ -102,3 +102,8 @@ func (v View) HasPinnedBuild(app string) bool {
 	a, _ := StateOf(v).Applications.Get(app)
 	return !build.UsesPlainQueues(a.Current)
 }
+
+// HasBeenNamed reports whether a named application has adopted an unnamed program.
+//
+//go:noinline
+func (v View) HasBeenNamed(p *command.Program) bool { return build.HasBeenNamed(StateOf(v), p) }

@@ -162,8 +162,17 @@ func wireBuild(v fsm.View, b *fsm.BuildInfo, workers queueWorkers) *apiv1.Build 
 // plainWorkers returns an application's workers without a build. Their declarations are unknown, so a queue counts as
 // unserved only if it has ready tasks, or if there is no such worker at all.
 func plainWorkers(v fsm.View, b *fsm.BuildInfo, workers queueWorkers) (names, unserved []string) {
+	foreign := map[string]bool{} // the workers of other named applications
+	for _, w := range workers.all {
+		if app := workers.applications[fsm.ApplicationAmong(w.Functions)]; app != "" && app != b.Application {
+			foreign[wire.ValidText(w.Name)] = true
+		}
+	}
+	serving := func(q fsm.Queue) []string {
+		return slices.DeleteFunc(slices.Clone(workers.names[q]), func(name string) bool { return foreign[name] })
+	}
 	for _, q := range b.Queues {
-		names = append(names, workers.names[q]...)
+		names = append(names, serving(q)...)
 	}
 	for _, q := range b.Queues {
 		if info, _ := v.Queue(q); len(names) == 0 || info.Ready > 0 && len(workers.names[q]) == 0 {

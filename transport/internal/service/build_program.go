@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -74,7 +75,7 @@ func comparePrograms(v fsm.View, b *apiv1.Build, workers queueWorkers, c *fsm.Pr
 	isUnowned := func(q string) bool { return v.QueueOwner(q) == "" }
 	var added []string // the names that the build takes from a program which the application has partly adopted
 	for i, p := range slices.Concat(connected, recordedPrograms(v)) {
-		if p.Application != "" && p.Application != b.Application { // State knows which names it owns.
+		if p.Application != "" && p.Application != b.Application || v.HasBeenNamed(p) { // State knows which names it owns.
 			continue
 		}
 		common, others := partition(p.Functions, func(q string) bool { return declaresFunction(b, q) })
@@ -121,6 +122,15 @@ func needsTake(b *apiv1.Build, p *fsm.Program, taken, others []string) *fsm.Reje
 		p.Worker, listNames(taken), b.Application, evidence, b.Name)}
 }
 
+// namedOwnerOf returns the named application that owns the step or the function of a queue, or "".
+func namedOwnerOf(v fsm.View, queue string) string {
+	d, named := v.Declarers(fsm.CodeName{Name: queue, Step: true})
+	if function, _, ok := def.ParseFunctionQueue(queue); ok && !named {
+		d, _ = v.Declarers(fsm.CodeName{Name: function})
+	}
+	return d.Owner
+}
+
 // takeWarnings lists the functions and steps that --take transfers from another application or program.
 func takeWarnings(v fsm.View, b *apiv1.Build, c *fsm.PromoteBuild) (warnings []string) {
 	if !c.Take {
@@ -128,8 +138,8 @@ func takeWarnings(v fsm.View, b *apiv1.Build, c *fsm.PromoteBuild) (warnings []s
 	}
 	programs, taken := recordedPrograms(v), map[string][]string{}
 	for _, name := range slices.Concat(b.Functions, b.Steps) {
-		i := slices.IndexFunc(programs, func(p *fsm.Program) bool { return slices.Contains(queuesOf(p), name) })
-		switch owner := v.QueueOwner(name); {
+		i := slices.IndexFunc(programs, func(p *fsm.Program) bool { return p.Application == "" && slices.Contains(queuesOf(p), name) })
+		switch owner := cmp.Or(v.QueueOwner(name), namedOwnerOf(v, name)); {
 		case owner == b.Application:
 		case owner != "":
 			owner = fmt.Sprintf("application %q", owner)
