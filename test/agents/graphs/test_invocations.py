@@ -141,6 +141,147 @@ def test_a_parked_resume_does_not_answer_a_later_interrupt(sandbox: Sandbox) -> 
     assert ledger("t") == []
 
 
+def approval(shape: str, saver: Any = open_saver) -> DurableGraph:
+    """Returns a graph that asks for an approval, and then refunds the order that is last in its log."""
+
+    def refund_last(state: Log) -> Any:
+        return pay(state["log"][-1])(state)
+
+    def ask_and_refund(state: Log) -> Any:
+        interrupt("approve?")
+        return refund_last(state)
+
+    graphs = {
+        "interrupt": chain(ask_and_refund),
+        "subgraph": chain(chain(ask_and_refund)),
+        "entrypoint": entrypoint()(ask_and_refund),
+        "breakpoint": chain(refund_last, interrupt_before=["node0"]),
+    }
+    return DurableGraph(graphs[shape], name="approval", checkpointer=saver)
+
+
+def start_and_wait(first: Callable[[], Any], then: Callable[[], Any]) -> Any:
+    """Starts an execution that waits for the signal `decision` between two calls, and waits for the first one."""
+    has_returned = threading.Event()
+
+    def body() -> Any:
+        first()
+        has_returned.set()
+        pawl.wait_for("decision")
+        return then()
+
+    run = start(body)
+    assert has_returned.wait(DEADLINE)
+    return run
+
+
+@pytest.mark.parametrize("is_edited", [False, True])
+@pytest.mark.parametrize("shape", ["interrupt", "subgraph", "entrypoint", "breakpoint"])
+def test_an_approval_does_not_apply_to_the_work_of_another_execution(sandbox, shape: str, is_edited: bool) -> None:
+    graph, decision = approval(shape), None if shape == "breakpoint" else Command(resume="yes")
+    a = start_and_wait(lambda: graph.invoke({"log": ["A"]}, THREAD), lambda: graph.invoke(decision, THREAD))
+    b = start_and_wait(lambda: graph.invoke({"log": ["B"]}, THREAD), lambda: graph.invoke(decision, THREAD))
+    if is_edited and shape == "breakpoint":
+        plain(graph, "update_state", THREAD, EMPTY)
+    a.signal("decision")
+    stall(sandbox, a, "since this execution's last call", parked=True)
+    if is_edited:
+        a.retry()
+        stall(sandbox, a, "since this execution's last call", parked=True)
+    assert ledger("t") == []
+    b.signal("decision")
+    b.result()
+    assert ledger("t") == ["B"]
+
+
+def test_an_async_approval_does_not_apply_to_other_work_in_postgres(sandbox: Sandbox, postgres: str) -> None:
+    graph = approval("breakpoint", functools.partial(AsyncPostgresSaver.from_conn_string, postgres))
+    config, has_returned = {"configurable": {"thread_id": "shared"}}, threading.Semaphore(0)
+
+    async def body(order: str) -> None:
+        await graph.ainvoke({"log": [order]}, config)
+        has_returned.release()
+        await pawl.aio.wait_for("decision")
+        await graph.ainvoke(None, config)
+
+    a = start(lambda: body("A"), scripted_async)
+    assert has_returned.acquire(timeout=DEADLINE)
+    start(lambda: graph.ainvoke({"log": ["B"]}, config), scripted_async).result()
+    a.signal("decision")
+    stall(sandbox, a, "since this execution's last call", parked=True)
+    assert ledger("shared") == []
+
+
+def test_an_approval_does_not_apply_to_work_that_starts_while_the_call_returns(sandbox: Sandbox) -> None:
+    interferences = [{"log": ["B"]}]
+
+    class RacingSaver(SqliteSaver):
+        def get_tuple(self, config: Any) -> Any:
+            saved = super().get_tuple(config)
+            if saved and saved.pending_writes and not hasattr(self, "run") and interferences:
+                (other := threading.Thread(target=plain, args=(graph, "invoke", interferences.pop(), THREAD))).start()
+                other.join(DEADLINE)
+            return super().get_tuple(config)
+
+    graph = approval("interrupt", functools.partial(RacingSaver.from_conn_string, current["database"]))
+    run = start(lambda: graph.invoke({"log": ["A"]}, THREAD) and graph.invoke(Command(resume="yes"), THREAD))
+    stall(sandbox, run, "since this execution's last call", parked=True)
+    assert interferences == ledger("t") == []
+
+
+def test_an_approval_does_not_answer_the_next_question_of_its_node(sandbox: Sandbox) -> None:
+    graph = durable(chain(lambda _: {"log": [interrupt("first"), interrupt("second")]}))
+    run = start_and_wait(lambda: graph.invoke(EMPTY, THREAD), lambda: graph.invoke(Command(resume="yes"), THREAD))
+    plain(graph, "invoke", Command(resume="no"), THREAD)
+    run.signal("decision")
+    stall(sandbox, run, "since this execution's last call", parked=True)
+
+
+def test_an_execution_can_answer_all_questions_of_a_node_that_another_has_started() -> None:
+    graph = durable(chain(lambda _: {"log": [interrupt({"first", 1}), interrupt(("second", 2))]}))
+    plain(graph, "invoke", EMPTY, THREAD)
+    run = start(lambda: [graph.invoke(Command(resume=answer), THREAD) for answer in "ab"][-1])
+    assert run.result() == {"log": ["a", "b"]}
+
+
+def test_an_execution_can_continue_after_its_own_edit_or_error() -> None:
+    graph = durable(chain(pay("a"), failing_once(Declined("no")), pay("b"), interrupt_before=["node0"]))
+    edit = pawl.inline_step("edit")
+
+    def body() -> Any:
+        graph.invoke(EMPTY, THREAD)
+        edit(lambda: plain(graph, "update_state", THREAD, {"log": ["edited"]}) and None)
+        with contextlib.suppress(Declined):
+            graph.invoke(None, THREAD)
+        return graph.invoke(None, THREAD)
+
+    assert start(body).result() == {"log": ["edited", "a", "b"]}
+
+
+@pytest.mark.parametrize("is_nested", [False, True])
+def test_an_operator_can_correct_a_resume_that_the_node_rejects(sandbox: Sandbox, is_nested: bool) -> None:
+    inner = chain(lambda state: pay({"yes": "refund"}[interrupt("approve?")])(state))
+    graph, decision = durable(chain(inner) if is_nested else inner), ["typo"]
+    run = start(lambda: graph.invoke(EMPTY, THREAD) and graph.invoke(Command(resume=decision[0]), THREAD))
+    call = stall(sandbox, run, "typo")
+    assert "typo" not in repr([item.input for item in run.tasks() if "thread_id" in str(item.input)])
+    decision[0] = "yes"
+    run.resolve(call, not_happened=True)
+    assert (run.result(), ledger("t")) == ({"log": ["refund"]}, ["refund"])
+
+
+def test_a_resume_can_be_a_message_and_the_state_can_hold_its_text() -> None:
+    graph = durable(chain(lambda _: {"log": [interrupt("reply?").text]}))
+
+    def body() -> Any:
+        graph.invoke(EMPTY, THREAD)
+        return graph.invoke(Command(resume=HumanMessage("yes")), THREAD)
+
+    run = start(body)
+    assert run.result() == {"log": ["yes"]}
+    pawl.replay(run.record()).assert_same()
+
+
 def test_a_plain_resume_of_parallel_interrupts_is_parked(sandbox: Sandbox) -> None:
     builder = StateGraph(Log).add_node("a", ask).add_node("b", ask)
     graph = durable(builder.add_edge(START, "a").add_edge(START, "b").compile())
@@ -556,7 +697,9 @@ def test_the_output_keeps_its_types(version: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("value", "text"), [("x" * (11 << 20), "too large"), (ValueError, "not JSON data")], ids=["large", "class"]
+    ("value", "text"),
+    [("x" * (11 << 20), "too large"), ([1, {"a": b""}], "output.value.1.a has the type bytes")],
+    ids=["large", "bytes"],
 )
 def test_an_output_that_cannot_be_stored_parks_the_call(sandbox: Sandbox, value: Any, text: str) -> None:
     builder = StateGraph(TypedDict("State", {"value": Annotated[Any, UntrackedValue]}))

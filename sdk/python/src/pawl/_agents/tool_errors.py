@@ -145,9 +145,9 @@ def error_record(error: Exception) -> Record:
         _create(type(error), [], "")
     except TypeError:
         raise error from error.__cause__
-    members = {name: _pack(value) for name, value in attributes(error).items() if name not in BOOKKEEPING}
+    members = {name: pack_loosely(value) for name, value in attributes(error).items() if name not in BOOKKEEPING}
     members |= {name: {"value": None} for name, value in vars(error).items() if value is None}
-    arguments = [_pack(value) for value in (error.args if is_data(error.args) else [message_of(error)])]
+    arguments = [pack_loosely(value) for value in (error.args if is_data(error.args) else [message_of(error)])]
     details = {"type": type(error).__name__, "message": message_of(error), "class": qualified_name(type(error))}
     return {"error": {**details, MASKED_KEY: {"arguments": arguments, "attributes": members}}}
 
@@ -191,11 +191,11 @@ def _subclasses(root: type[Exception]) -> list[type[Exception]]:
     return list(dict.fromkeys(found))
 
 
-def _pack(value: Any, nested: bool = False) -> Record:
+def pack_loosely(value: Any, nested: bool = False) -> Record:
     """Stores data exactly. Of any other object, such as an HTTP response, it stores the public attributes with data."""
     with contextlib.suppress(Exception):  # A serializer may raise anything.
         return pack_value(value)
-    members = {} if nested else {k: _pack(v, True) for k, v in attributes(value).items() if not k.startswith("_")}
+    members = {} if nested else {k: pack_loosely(v, True) for k, v in attributes(value).items() if k[:1] != "_"}
     return {"attributes": {name: item for name, item in members.items() if "value" in item}}
 
 

@@ -29,13 +29,15 @@ from langgraph.pregel import Pregel
 from langgraph.types import Command
 from pydantic import ValidationError
 
-from pawl._agents.exact_types import apply_tags, pack_value
+from pawl._agents.exact_types import apply_tags
+from pawl._agents.objects import children_of
 from pawl._agents.provider_errors import end_retries_of_permanent_errors
 from pawl._agents.steps import Record, StepOptions, Unsupported, check_options, in_function_code, is_forward_only
-from pawl._agents.tool_errors import call_effect_step, call_effect_step_async
+from pawl._agents.tool_errors import call_effect_step, call_effect_step_async, pack_loosely
+from pawl._calls import invocation_of
 from pawl._errors import Defect, Exhausted, Failure, Terminal
 from pawl._inline import InlineStep, inline_step, set_on_error, set_repeat_advice
-from pawl._payload import MASKED_KEY
+from pawl._payload import MASKED_KEY, digest
 from pawl._replay.branches import current_branch
 from pawl._replay.event_loop import TaskBranch
 from pawl._worker.attempt import attempt, checkpoint, current_attempt, flush, flush_async, last_checkpoint
@@ -44,8 +46,10 @@ __all__ = ["DurableGraph"]
 
 _COMMAND = str(uuid.UUID(int=0))  # LangGraph stores the writes of a Command under this task id.
 _LATEST: RunnableConfig = {"configurable": {"checkpoint_id": None}}
+_MAX_STATES = 10
 _OPTIONS = sorted({name for run in (Pregel.invoke, Pregel.stream) for name in run.__kwdefaults__ or ()})
-_RESOLVE_ADVICE = 'check it, and resolve with --error, or a --result like {"messages": [{"role":"ai","content":"OK"}]}'
+_RESULT = '{"messages": [{"role":"ai","content":"OK"}]}'
+_RESOLVE_ADVICE = f"a retry parks again, so check the thread, and resolve with --error, or a --result like {_RESULT}"
 _SQLITE_FILE = "SELECT file FROM pragma_database_list WHERE name = 'main'"
 
 
@@ -80,43 +84,50 @@ class DurableGraph:
     def invoke(self, input: Any, config: RunnableConfig | None = None, **options: Any) -> Any:
         """Like the graph's `invoke`, for a def function. Call its other methods, such as `get_state`, in a step."""
 
-        def execute() -> Any:
+        def execute(known: Any = None, convert: Callable[..., Any] = lambda output, *_: output) -> Any:
             with self._open() as saver:
                 graph = self.graph.copy({"checkpointer": saver})
                 if isinstance(current_attempt.get(), _GraphAttempt | None):
                     return graph.invoke(input, config, **options)
-                run = _Run(graph, config, options)
-                state, saved = graph.get_state(run.thread), saver.get_tuple(run.thread)
-                start = run.plan(input, saved, state, graph.get_state(state.parent_config or run.thread))
-                with run.guarded_graph() as guarded:
-                    return guarded.invoke(start, run.config, **run.options)
+                run = _Run(graph, config, options, known)
+                states, saved = [graph.get_state(run.thread)], saver.get_tuple(run.thread)
+                while parent := _needed_parent(states):
+                    states.append(graph.get_state(parent))
+                with run.guarded_graph(input, saved, states) as (guarded, start):
+                    output = guarded.invoke(start, run.config, **run.options)
+                return convert(output, graph.get_state(run.thread), run)
 
         if not in_function_code():
             return self._call_directly(execute)
         if isinstance(current_branch.get(), TaskBranch):
             raise Unsupported("invoke in an async def function", "await ainvoke, and use an async checkpointer")
-        return self._load(call_effect_step(self.step, lambda: _record(execute()), self._input(input, config, options)))
+        call, thread = self._prepare(input, config, options)
+        known = thread.get(MASKED_KEY)
+        return self._load(call_effect_step(self.step, lambda: execute(known, _record), call), thread)
 
     async def ainvoke(self, input: Any, config: RunnableConfig | None = None, **options: Any) -> Any:
         """Like the graph's `ainvoke`, for an async def function. The checkpointer must be async."""
 
-        async def execute(convert: Callable[[Any], Any] = lambda output: output) -> Any:
+        async def execute(known: Any = None, convert: Callable[..., Any] = lambda output, *_: output) -> Any:
             async with self._open() as saver:
                 graph = self.graph.copy({"checkpointer": saver})
                 if isinstance(current_attempt.get(), _GraphAttempt | None):
                     return await graph.ainvoke(input, config, **options)
-                run = _AsyncRun(graph, config, options)
-                state, saved = await graph.aget_state(run.thread), await saver.aget_tuple(run.thread)
+                run = _AsyncRun(graph, config, options, known)
+                states, saved = [await graph.aget_state(run.thread)], await saver.aget_tuple(run.thread)
+                while parent := _needed_parent(states):
+                    states.append(await graph.aget_state(parent))
                 if query := getattr(getattr(saver, "conn", None), "execute_fetchall", None):  # aiosqlite
                     _check_saver(saver if (await query(_SQLITE_FILE))[0][0] else None)
-                start = run.plan(input, saved, state, await graph.aget_state(state.parent_config or run.thread))
-                with run.guarded_graph() as guarded:
-                    return convert(await guarded.ainvoke(start, run.config, **run.options))
+                with run.guarded_graph(input, saved, states) as (guarded, start):
+                    output = await guarded.ainvoke(start, run.config, **run.options)
+                return convert(output, await graph.aget_state(run.thread), run)
 
         if not in_function_code():
             return await self._call_directly(execute)
-        record = await call_effect_step_async(self.step, lambda: execute(_record), self._input(input, config, options))
-        return self._load(record)
+        call, thread = self._prepare(input, config, options)
+        known = thread.get(MASKED_KEY)
+        return self._load(await call_effect_step_async(self.step, lambda: execute(known, _record), call), thread)
 
     def __getattr__(self, name: str) -> NoReturn:
         raise AttributeError(f"a DurableGraph has only invoke and ainvoke; outside a function, use its graph.{name}")
@@ -126,7 +137,8 @@ class DurableGraph:
             raise Defect(f"the step {current.step} cannot run {self.step.name}; invoke the graph in the function")
         return execute() if current else self.step(execute)  # A test kit gives the step an attempt.
 
-    def _input(self, input: Any, config: RunnableConfig | None, options: Record) -> Record:
+    def _prepare(self, input: Any, config: RunnableConfig | None, options: Record) -> tuple[Record, Record]:
+        """Returns the step's input, and the member $thread of this execution's last result for the thread."""
         if not is_forward_only():
             raise Unsupported("a graph in a classic function", "declare the function with @pawl.durable")
         check_options("the invocation", options, _OPTIONS)
@@ -135,10 +147,13 @@ class DurableGraph:
             raise Unsupported("streaming or time travel", "remove stream_mode and checkpoint_id")
         if getattr(input, "goto", None) and (options.get("interrupt_after") or self.graph.interrupt_after_nodes):
             raise Unsupported("goto with interrupt_after", "a retry could skip the breakpoint, so call interrupt")
-        return {"thread_id": str(settings.get("thread_id", ""))}
+        thread_id, resume = str(settings.get("thread_id", "")), input.resume if isinstance(input, Command) else None
+        thread = invocation_of("a graph")[1].adapters.setdefault((self.step.name, thread_id), {})
+        return {"thread_id": thread_id} | ({} if resume is None else {MASKED_KEY: _outline(resume)}), thread
 
-    def _load(self, record: Any) -> Any:
+    def _load(self, record: Any, thread: Record) -> Any:
         if isinstance(record, dict) and "$output" in record:
+            thread.update(record.get("$thread", {}))
             value = json.loads(json.dumps(record["$output"]), object_hook=lambda item: item.get(MASKED_KEY, item))
             return apply_tags(value, record.get("tags"), self.step.name)
         has_messages = isinstance(record, dict) and isinstance(record.get("messages"), list)  # from a mock or resolve
@@ -152,12 +167,37 @@ def _check_saver(saver: Any) -> None:
         raise Unsupported("a graph without a persistent checkpointer", "use PostgreSQL, or SQLite with a file")
 
 
-def _record(output: Any) -> Record:
-    try:
-        packed = pack_value(output)
-    except (TypeError, ValueError):
-        raise Exhausted("the graph has run, but its output is not JSON data; select data with output_keys") from None
-    return {"$output": _mask(packed.pop("value")), **packed}
+def _needed_parent(states: list[Any]) -> Any:
+    """Selects the checkpoints that a plan needs: the newest two, and the newest that update_state has not written."""
+    is_needed = len(states) == 1 or (len(states) < _MAX_STATES and states[-1].metadata["source"] == "update")
+    return is_needed and states[-1].parent_config
+
+
+def _outline(value: Any) -> Any:
+    """Replaces each object by the name of its class, because it may differ between runs, as a message's id does."""
+    return json.loads(json.dumps(value, skipkeys=True, default=lambda item: type(item).__name__))
+
+
+def _position(state: Any) -> Record:
+    """Identifies a checkpoint and its interrupts. The interrupts of one node differ only in their values."""
+    values = json.dumps(_outline({item.id: item.value for item in state.interrupts}), sort_keys=True)
+    return {"checkpoint": state.config["configurable"].get("checkpoint_id"), "interrupts": str(digest(values))}
+
+
+def _record(output: Any, state: Any, run: "_Run") -> Record:
+    if (position := _position(state))["checkpoint"] not in run.stored:  # Another invocation has just started.
+        position = dict.fromkeys(position, "")
+    if "value" not in (packed := pack_loosely(output)):
+        with contextlib.suppress(Exception):  # The checkpointer converts some values, such as a message's text.
+            serde = run.graph.checkpointer.serde
+            packed = pack_loosely(output := serde.loads_typed(serde.dumps_typed(output)))
+    if "value" in packed:
+        return {"$output": _mask(packed.pop("value")), "$thread": {MASKED_KEY: position}, **packed}
+    path = ["output"]
+    while len(path) < 10 and (bad := [i for i in children_of(output).items() if "value" not in pack_loosely(i[1])]):
+        path, output = [*path, bad[0][0]], bad[0][1]
+    problem = f"the graph has run, but {'.'.join(path)} has the type {type(output).__name__}, which cannot be stored"
+    raise Exhausted(f"{problem}; select other data with output_keys, and retry")
 
 
 def _mask(value: Any) -> Any:
@@ -175,10 +215,11 @@ class _Run(BaseCallbackHandler):
 
     run_inline = raise_error = True
 
-    def __init__(self, graph: Any, config: Any, options: Record) -> None:
+    def __init__(self, graph: Any, config: Any, options: Record, known: Any) -> None:
         _check_saver(graph.checkpointer)
         self.attempt, self.graph, self.options = attempt(), graph, {**options, "durability": "sync"}
         metadata = {"pawl_call": (key := self.attempt.idempotency_key), "pawl_entrypoint": next(iter(graph.nodes))}
+        metadata["pawl_execution"], self.known = self.attempt.execution_id, known
         self.thread_id = str(merge_configs(graph.config, config).get("configurable", {}).get("thread_id", key))
         self.thread: RunnableConfig = {"configurable": {"thread_id": self.thread_id}}
         self.config = merge_configs(config, self.thread, {"metadata": metadata, "callbacks": [self]})
@@ -201,11 +242,22 @@ class _Run(BaseCallbackHandler):
     def park(self, problem: str, advice: str = _RESOLVE_ADVICE) -> NoReturn:
         raise Exhausted(f"the graph's thread {problem}; {advice}", type="ThreadConflict")
 
-    def plan(self, input: Any, saved: Any, state: Any, parent: Any) -> Any:
+    def check_owner(self, input: Any, states: list[Any]) -> None:
+        """Parks a call that would apply this execution's approval to other work. It ignores calls of update_state."""
+        origin = next((state for state in states if (state.metadata or {}).get("source") != "update"), states[-1])
+        is_own = (origin.metadata or {}).get("pawl_execution") == self.attempt.execution_id
+        is_seen = not (input and states[0].interrupts) or _position(states[0])["interrupts"] == self.known["interrupts"]
+        if not (is_seen and (is_own or _position(origin)["checkpoint"] == self.known["checkpoint"])):
+            self.park("has been advanced by another invocation since this execution's last call")
+
+    def plan(self, input: Any, saved: Any, states: list[Any]) -> Any:
         """Returns the input that continues the thread. The step's checkpoint records where the call has started."""
+        state, parent = states[0], states[:2][-1]
         has_started = (metadata := state.metadata or {}).get("pawl_call") == self.attempt.idempotency_key
         if saved and (has_started or isinstance(input, Command | None)):  # A new input discards the thread's work.
             self.check_nodes(saved, self.graph.nodes, self.graph.channels, metadata.get("pawl_entrypoint", ""))
+        if isinstance(self.known, dict) and isinstance(input, Command | None) and not last_checkpoint():
+            self.check_owner(input, states)
         head, pending = state.config["configurable"].get("checkpoint_id"), sorted({i.id for i in state.interrupts})
         self.start = last_checkpoint() or {"base": head, "interrupts": pending, "counts": {}}
         checkpoint(self.start)
@@ -229,13 +281,14 @@ class _Run(BaseCallbackHandler):
         return Command(update=input.update, goto=input.goto, resume=self.answers)  # Ids cannot match a later interrupt.
 
     @contextlib.contextmanager
-    def guarded_graph(self) -> Iterator[Any]:
+    def guarded_graph(self, input: Any, saved: Any, states: list[Any]) -> Iterator[tuple[Any, Any]]:
+        start = self.plan(input, saved, states)
         original, token = self.graph.checkpointer, current_attempt.set(cast(Any, _GraphAttempt(self)))
         saver: Any = object.__new__(type(type(original).__name__, (_GuardedSaver, type(original)), {"run": self}))
         vars(saver).update(vars(original))
         try:
             with end_retries_of_permanent_errors(raises=False):
-                yield self.graph.copy({"checkpointer": saver})
+                yield self.graph.copy({"checkpointer": saver}), start
         except GraphRecursionError as error:  # Each retry would get a new limit.
             raise Exhausted(str(error), type=type(error).__name__) from None
         except AttributeError as error:  # LangGraph 1.3 fails in this way before that subgraph's first node.
