@@ -15,7 +15,7 @@ import (
 var (
 	// ErrNotFound: the execution, task, definition or queue does not exist.
 	ErrNotFound = errors.New("not found")
-	// ErrAlreadyExists: the idempotency key is in use, or a different definition has the same name and
+	// ErrAlreadyExists: the execution key is in use, or a different definition has the same name and
 	// version.
 	ErrAlreadyExists = errors.New("already exists")
 	// ErrConflict: the current state does not allow the operation.

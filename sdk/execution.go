@@ -47,7 +47,7 @@ type Execution[Out any] struct {
 	ID string
 	// At is the position of the start. It is empty for a handle from Definition.Execution.
 	At Position
-	// Existing reports that Start returned an existing execution with the same idempotency key.
+	// Existing reports that Start returned an existing execution with the same execution key.
 	Existing bool
 
 	client  *Client
@@ -106,7 +106,7 @@ func (e *ExecutionError) Error() string {
 // StartOption configures a start.
 type StartOption func(*apiv1.StartExecutionRequest)
 
-// WithKey sets an idempotency key. A second start of the same definition with the same key fails
+// WithKey sets an execution key. A second start of the same definition with the same key fails
 // with ErrAlreadyExists, unless WithReturnExisting or WithKeyFreeAtEnd is given.
 func WithKey(key string) StartOption {
 	return func(r *apiv1.StartExecutionRequest) { r.Key = key }

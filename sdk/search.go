@@ -21,7 +21,7 @@ type Search struct {
 	// Limit is the maximum total number of results; 0 for no limit.
 	Limit int
 	// Search is the text of a search box, and narrows the other fields. The server reads it as conditions
-	// if it begins with a field and an operator. Otherwise it looks up an idempotency key, a correlation
+	// if it begins with a field and an operator. Otherwise it looks up an execution key, a correlation
 	// id, a full or short id, or words.
 	Search string
 	// TimeZone applies to dates and times that have no zone: an IANA name such as Asia/Tokyo, or an offset

@@ -84,7 +84,7 @@ type Pending struct {
 type Started struct {
 	ID string
 	At Position
-	// Existing reports that an execution with the same idempotency key already existed.
+	// Existing reports that an execution with the same execution key already existed.
 	Existing bool
 }
 

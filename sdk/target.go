@@ -43,7 +43,7 @@ type callee struct {
 // Compensator is a *Function, a *Method or a Definition with the input type In.
 type Compensator[In any] interface{ compensator(In) callee }
 
-// WithKey sets the idempotency key of the call. If the key is in use, the call returns the result of the existing
+// WithKey sets the execution key of the call. If the key is in use, the call returns the result of the existing
 // execution, and never cancels it. Keys are separate for each entity and for each receiver of a request.
 //
 // A strict call stalls its function if that execution has another input. See also WithKeyFreeAtEnd and WithFailIfExists.
@@ -260,7 +260,7 @@ func (t Target[In, Out]) encode(kind apiv1.CallKind, in In) (string, error) {
 	return input, err
 }
 
-// WithKey returns a Target for calls of f with an idempotency key; see Target.WithKey.
+// WithKey returns a Target for calls of f with an execution key; see Target.WithKey.
 func (f *Function[In, Out]) WithKey(key string) Target[In, Out] { return f.asTarget().WithKey(key) }
 
 // WithDelay returns a Target for calls of f that begin after d.
@@ -285,7 +285,7 @@ func (f *Function[In, Out]) asTarget() Target[In, Out] {
 	return Target[In, Out]{callee: callee{name: f.Name, version: f.Version, code: f.code}}
 }
 
-// WithKey returns a Target for calls of the workflow with an idempotency key; see Target.WithKey.
+// WithKey returns a Target for calls of the workflow with an execution key; see Target.WithKey.
 func (d Definition[In, Out]) WithKey(key string) Target[In, Out] { return d.asTarget().WithKey(key) }
 
 // WithDelay returns a Target for calls of the workflow that begin after a delay.

@@ -13,7 +13,7 @@ const doKeyed = "keyed"
 
 // keys sends concurrent starts with the same idempotency key.
 var keys = kind{
-	name: "keys", about: "send three concurrent starts with the same idempotency key",
+	name: "keys", about: "send three concurrent starts with the same execution key",
 	promise: "Repeated starts with the same idempotency key create one execution",
 	documents: []string{`{"name":"chaos_key","version":1,"ownerEmail":"chaos@example.com","schemaVersion":2,"tasks":[
 		{"name":"note","taskReferenceName":"note","type":"SET_VARIABLE","inputParameters":{"done":true}}]}`},

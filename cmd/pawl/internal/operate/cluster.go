@@ -180,7 +180,7 @@ func newClusterAcceptLoss(g *cli.Globals) *cobra.Command {
 		Use: "accept-loss", Short: "Accept the loss of archived executions that no node has",
 		Long: `Accept the loss of the archived executions that no reachable node has. Until you
 do, or until they expire, requests that depend on them fail with 503: searches,
-counts, and starts with an idempotency key.
+counts, and starts with an execution key.
 
 This cannot be undone. The executions no longer exist, and their idempotency
 keys can be used again. If a node that is down may still have them, the command

@@ -190,7 +190,7 @@ class Target(Startable[P, T]):
         """Returns the newest execution with an execution key, even if it is archived.
 
         Args:
-            key: The idempotency key.
+            key: The execution key.
             client: The client to use. The default comes from the environment.
 
         Raises:

@@ -137,7 +137,7 @@ export type ErrorDetail = Message<"pawl.api.v1.ErrorDetail"> & {
   problems: Problem[];
 
   /**
-   * The execution that holds the idempotency key (already_exists), or that the request named.
+   * The execution that holds the execution key (already_exists), or that the request named.
    *
    * @generated from field: string execution_id = 4;
    */

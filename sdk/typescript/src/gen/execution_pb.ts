@@ -579,7 +579,7 @@ export type StartExecutionRequest = Message<"pawl.api.v1.StartExecutionRequest">
   input: string;
 
   /**
-   * Idempotency key, scoped to the definition's name.
+   * The execution key, scoped to the definition's name.
    *
    * @generated from field: string key = 4;
    */
@@ -684,7 +684,7 @@ export const StartExecutionRequestSchema: GenMessage<StartExecutionRequest> = /*
   messageDesc(file_pawl_api_v1_execution, 3);
 
 /**
- * The behavior when the idempotency key is already in use.
+ * The behavior when the execution key is already in use.
  *
  * @generated from enum pawl.api.v1.StartExecutionRequest.Strategy
  */
@@ -1081,7 +1081,7 @@ export type ListExecutionsRequest = Message<"pawl.api.v1.ListExecutionsRequest">
    * The text of a single search box. It narrows the other fields, and is read in one of two ways:
    *   - As conditions, like query, if it begins with a field and an operator: status = FAILED,
    *     input.customer = bob. A syntax error is then reported for the field "search".
-   *   - Otherwise as a lookup, which is never a syntax error. It matches an idempotency key or a
+   *   - Otherwise as a lookup, which is never a syntax error. It matches an execution key or a
    *     correlation id exactly, a full id, a short id, or words in any field, like text.
    * A short id is characters 6 to 12 of the execution id, a hyphen and characters 24 to 26, counted
    * from 0: 3f-05c2-a71. The forms 3f-05c2…a71, 3f-05c2 and 05c2 are accepted too. A short id
@@ -1101,7 +1101,7 @@ export type ListExecutionsRequest = Message<"pawl.api.v1.ListExecutionsRequest">
   timeZone: string;
 
   /**
-   * If search is exactly the idempotency key of some executions, return only those. That needs no
+   * If search is exactly the execution key of some executions, return only those. That needs no
    * scan, but omits the executions that merely contain the text. It is ignored with tally.
    *
    * @generated from field: bool prefer_key = 14;
@@ -4369,7 +4369,7 @@ export const ExportExecutionsResponseSchema: GenMessage<ExportExecutionsResponse
 export const ExecutionService: GenService<{
   /**
    * Start starts an execution, and returns when the start is durable on a quorum of nodes. Errors:
-   * no_definition, invalid_definition, already_exists (the idempotency key is in use; execution_id
+   * no_definition, invalid_definition, already_exists (the execution key is in use; execution_id
    * names its execution), overloaded.
    *
    * @generated from rpc pawl.api.v1.ExecutionService.Start
@@ -4390,7 +4390,7 @@ export const ExecutionService: GenService<{
     output: typeof GetExecutionResponseSchema;
   },
   /**
-   * Find returns the id of the newest execution with an idempotency key, even if it is archived.
+   * Find returns the id of the newest execution with an execution key, even if it is archived.
    * Errors: not_found, unsearched.
    *
    * @generated from rpc pawl.api.v1.ExecutionService.Find

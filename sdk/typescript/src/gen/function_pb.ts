@@ -470,7 +470,7 @@ export type EventTrigger = Message<"pawl.api.v1.EventTrigger"> & {
   condition: string;
 
   /**
-   * A template for the idempotency key, such as ${order}. A repeated key starts nothing.
+   * A template for the execution key, such as ${order}. A repeated key starts nothing.
    *
    * @generated from field: string key = 3;
    */
@@ -1100,7 +1100,7 @@ export type NewCall = Message<"pawl.api.v1.NewCall"> & {
   replaces: string;
 
   /**
-   * CHILD, START: the idempotency key of the execution. SEND: the deduplication key of the signal.
+   * CHILD, START: the execution key of the execution. SEND: the deduplication key of the signal.
    * CALLBACK: the id of its handle. STEP, TASK: identifies the work among the calls with this name.
    *
    * @generated from field: string key = 15;
@@ -2107,7 +2107,7 @@ export type FailFunction = Message<"pawl.api.v1.FailFunction"> & {
   unhandled: string[];
 
   /**
-   * The input does not fit its type, so the body has not run. This releases the idempotency key.
+   * The input does not fit its type, so the body has not run. This releases the execution key.
    *
    * @generated from field: bool input_rejected = 15;
    */

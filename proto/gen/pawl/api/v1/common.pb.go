@@ -176,7 +176,7 @@ type ErrorDetail struct {
 	Field string `protobuf:"bytes,2,opt,name=field,proto3" json:"field,omitempty"`
 	// All problems of an invalid document.
 	Problems []*Problem `protobuf:"bytes,3,rep,name=problems,proto3" json:"problems,omitempty"`
-	// The execution that holds the idempotency key (already_exists), or that the request named.
+	// The execution that holds the execution key (already_exists), or that the request named.
 	ExecutionId string `protobuf:"bytes,4,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
 	TaskId      string `protobuf:"bytes,5,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
 	// For stale_lease: the lease in the request, and the task's current lease.

@@ -83,7 +83,7 @@ func (Execution_Status) EnumDescriptor() ([]byte, []int) {
 	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{0, 0}
 }
 
-// The behavior when the idempotency key is already in use.
+// The behavior when the execution key is already in use.
 type StartExecutionRequest_Strategy int32
 
 const (
@@ -1019,7 +1019,7 @@ type StartExecutionRequest struct {
 	Version int32 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
 	// JSON object.
 	Input string `protobuf:"bytes,3,opt,name=input,proto3" json:"input,omitempty"`
-	// Idempotency key, scoped to the definition's name.
+	// The execution key, scoped to the definition's name.
 	Key      string                         `protobuf:"bytes,4,opt,name=key,proto3" json:"key,omitempty"`
 	Strategy StartExecutionRequest_Strategy `protobuf:"varint,5,opt,name=strategy,proto3,enum=pawl.api.v1.StartExecutionRequest_Strategy" json:"strategy,omitempty"`
 	// A correlation id to search by. It need not be unique.
@@ -1734,7 +1734,7 @@ type ListExecutionsRequest struct {
 	// The text of a single search box. It narrows the other fields, and is read in one of two ways:
 	//   - As conditions, like query, if it begins with a field and an operator: status = FAILED,
 	//     input.customer = bob. A syntax error is then reported for the field "search".
-	//   - Otherwise as a lookup, which is never a syntax error. It matches an idempotency key or a
+	//   - Otherwise as a lookup, which is never a syntax error. It matches an execution key or a
 	//     correlation id exactly, a full id, a short id, or words in any field, like text.
 	//
 	// A short id is characters 6 to 12 of the execution id, a hyphen and characters 24 to 26, counted
@@ -1745,7 +1745,7 @@ type ListExecutionsRequest struct {
 	// IANA name such as Asia/Tokyo, or an offset such as +09:00. The default is UTC. Send the zone in
 	// which you display times. A date covers its whole day.
 	TimeZone string `protobuf:"bytes,13,opt,name=time_zone,json=timeZone,proto3" json:"time_zone,omitempty"`
-	// If search is exactly the idempotency key of some executions, return only those. That needs no
+	// If search is exactly the execution key of some executions, return only those. That needs no
 	// scan, but omits the executions that merely contain the text. It is ignored with tally.
 	PreferKey     bool `protobuf:"varint,14,opt,name=prefer_key,json=preferKey,proto3" json:"prefer_key,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -1318,7 +1318,7 @@ type EventTrigger struct {
 	Event string `protobuf:"bytes,1,opt,name=event,proto3" json:"event,omitempty"`
 	// A JavaScript condition on the message, such as $.total >= 100.
 	Condition string `protobuf:"bytes,2,opt,name=condition,proto3" json:"condition,omitempty"`
-	// A template for the idempotency key, such as ${order}. A repeated key starts nothing.
+	// A template for the execution key, such as ${order}. A repeated key starts nothing.
 	Key           string `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2227,7 +2227,7 @@ type NewCall struct {
 	// the rules V0_6, it may also name a step whose compensation was declared after the call.
 	// STEP, TASK: the reference name of a record with not_happened, whose arguments this call corrects.
 	Replaces string `protobuf:"bytes,14,opt,name=replaces,proto3" json:"replaces,omitempty"`
-	// CHILD, START: the idempotency key of the execution. SEND: the deduplication key of the signal.
+	// CHILD, START: the execution key of the execution. SEND: the deduplication key of the signal.
 	// CALLBACK: the id of its handle. STEP, TASK: identifies the work among the calls with this name.
 	Key string `protobuf:"bytes,15,opt,name=key,proto3" json:"key,omitempty"`
 	// STEP, TASK, COMPENSATION: the domain of the workers that may run it.
@@ -3632,7 +3632,7 @@ type FailFunction struct {
 	// The reference names of other failed calls whose errors no code has handled, such as further items
 	// of the same batch; at most 1,000. A retry repeats them too.
 	Unhandled []string `protobuf:"bytes,4,rep,name=unhandled,proto3" json:"unhandled,omitempty"`
-	// The input does not fit its type, so the body has not run. This releases the idempotency key.
+	// The input does not fit its type, so the body has not run. This releases the execution key.
 	InputRejected bool `protobuf:"varint,15,opt,name=input_rejected,json=inputRejected,proto3" json:"input_rejected,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -112,7 +112,7 @@ class AsyncClient(_Connected):
 
         Raises:
             PayloadError: An argument is not JSON, is too large, or does not fit a forward-only function.
-            AlreadyExists: The idempotency key is in use.
+            AlreadyExists: The execution key is in use.
             NotFound: The target is not registered.
             QuotaExceeded: The namespace has too many open executions.
             ClusterError: The request has failed. If `definite` is false, the execution may have started.
@@ -540,7 +540,7 @@ class Client(_Connected):
 
         Raises:
             PayloadError: An argument is not JSON, is too large, or does not fit a forward-only function.
-            AlreadyExists: The idempotency key is in use.
+            AlreadyExists: The execution key is in use.
             NotFound: The target is not registered.
             QuotaExceeded: The namespace has too many open executions.
             ClusterError: The request has failed. If `definite` is false, the execution may have started.

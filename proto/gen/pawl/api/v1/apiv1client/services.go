@@ -208,12 +208,12 @@ type TaskServiceClient interface {
 // ExecutionServiceClient is a client for the pawl.api.v1.ExecutionService service.
 type ExecutionServiceClient interface {
 	// Start starts an execution, and returns when the start is durable on a quorum of nodes. Errors:
-	// no_definition, invalid_definition, already_exists (the idempotency key is in use; execution_id
+	// no_definition, invalid_definition, already_exists (the execution key is in use; execution_id
 	// names its execution), overloaded.
 	Start(ctx context.Context, req *v1.StartExecutionRequest) (*v1.StartExecutionResponse, error)
 	// Get returns an execution and, optionally, a page of its tasks.
 	Get(ctx context.Context, req *v1.GetExecutionRequest) (*v1.GetExecutionResponse, error)
-	// Find returns the id of the newest execution with an idempotency key, even if it is archived.
+	// Find returns the id of the newest execution with an execution key, even if it is archived.
 	// Errors: not_found, unsearched.
 	Find(ctx context.Context, req *v1.FindExecutionRequest) (*v1.FindExecutionResponse, error)
 	// List returns the matching executions, without payloads. An invalid query is rejected (malformed)
