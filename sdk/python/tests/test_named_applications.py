@@ -199,7 +199,7 @@ def test_a_remote_call_runs_only_its_own_compensation(client: pawl.Client, caplo
 def test_a_worker_reports_a_step_that_is_also_remote(client: pawl.Client, caplog: Log) -> None:
     _, step = labelled("named_twice", "own")
     remote = pawl.remote_step(step.name)
-    function = pawl.durable(name="named_twice")(lambda: remote())
+    function = pawl.durable(name="named_twice_caller")(lambda: remote())
     with pawl.Worker(function, step, client=client):
         assert client.start(function).result(timeout=DEADLINE) == "own"
     assert caplog.text.count("both serves and declares as remote: named_twice_label;") == 1
