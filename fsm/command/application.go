@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/pawlhq/pawl/fsm/store"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // NamedApplications is the State version from which a program can name its application without a build, and from which
@@ -60,7 +61,7 @@ func (c *RegisterApplication) validate() *Rejection {
 	return rej
 }
 
-// ChangeApplication is an operator's change of a named application. Exactly one of Take, Release and Delete is set.
+// ChangeApplication is an operator's change of a named application. Exactly one of Take, Release, Delete and Keep is set.
 type ChangeApplication struct {
 	Name string
 	// Take makes the application the owner of all names that it declares, except its shared steps.
@@ -69,6 +70,9 @@ type ChangeApplication struct {
 	Release []string
 	// Delete ends the name. The caller checks that the application has no worker.
 	Delete bool
+	// Keep lists at most MaxBulk executions that the application has adopted. They record it, so that they stay in it
+	// when another application takes their function.
+	Keep []types.ExecID
 }
 
 func (c *ChangeApplication) auditTarget() string { return c.Name }
@@ -85,12 +89,16 @@ func (c *ChangeApplication) fields(f *store.Codec) {
 	f.Flag(2, &c.Take)
 	store.Each(f, 3, &c.Release, store.Str)
 	f.Flag(4, &c.Delete)
+	store.Each(f, 5, &c.Keep, ExecIDField)
 }
 
 func (c *ChangeApplication) validate() *Rejection {
 	switch releases := len(c.Release) > 0; {
 	case len(c.Release) > MaxBuildDeclarations:
 		return BadField("release", "must have at most ", Itoa(MaxBuildDeclarations), " names")
+	case len(c.Keep) > MaxBulk || len(c.Keep) > 0 && (c.Take || c.Delete || releases):
+		return BadField("keep", "must have at most ", Itoa(MaxBulk), " executions, and cannot be combined with another change")
+	case len(c.Keep) > 0:
 	case c.Delete == (c.Take || releases), c.Take && releases:
 		return BadField("name", Quote(Truncate(c.Name)), " is a named application, which needs no promotion; use either --take or --release to change its names")
 	}

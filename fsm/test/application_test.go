@@ -213,6 +213,41 @@ func TestTakeMovesOnlyTheWorkThatHasNotBegun(t *testing.T) {
 	w.wantIn("desk", "lib.v1")
 }
 
+func TestAdoptedExecutionsCanStayInTheirApplication(t *testing.T) {
+	w := newBuildRig(t)
+	w.name("", "f.v1", "pay", "undo")
+	begun := w.run("f.v1")
+	begun.record(ownCall("pay"))
+	begun.then(command.ThenSuspend)
+	waiting := w.start("f", `{}`)
+	w.name("shop", "f.v1", "pay", "undo")
+	w.name("desk", "f.v1", "pay", "undo")
+
+	adopted := view.Snapshot(w.a).AdoptedExecutions("f", "shop")
+	if !slices.Equal(adopted, []types.ExecID{begun.id}) {
+		t.Fatalf("got the adopted executions %v, want only %v", adopted, begun.id)
+	}
+	w.must(&command.ChangeApplication{Name: "desk", Keep: adopted})
+	w.must(&command.ChangeApplication{Name: "shop", Keep: adopted})
+	w.must(&command.ChangeApplication{Name: "desk", Take: true})
+	if l := w.wantIn("desk", "f.v1"); l.Task.Exec != waiting {
+		t.Fatalf("the new owner received %v, want %v", l.Task.Exec, waiting)
+	}
+	w.complete(w.wantIn("shop", "pay"), `{}`)
+	w.must(&command.CancelExecution{Exec: begun.id, Force: true})
+	w.tick(120_000)
+	undo := w.wantIn("shop", "undo")
+
+	rej := view.Snapshot(w.a).CheckApplicationDeletion("shop")
+	if rej == nil || !strings.Contains(rej.Message, "pawl execution upgrade "+begun.id.String()+" --build desk") {
+		t.Fatalf("got %v for the deletion, want a refusal that names the execution", rej)
+	}
+	w.complete(undo, `{}`)
+	if rej := view.Snapshot(w.a).CheckApplicationDeletion("shop"); rej != nil {
+		t.Fatalf("got %v after the execution has finished, want no refusal", rej)
+	}
+}
+
 func TestOwnerKeepsANameThatItHasReleased(t *testing.T) {
 	w := twoApplications(t)
 	w.must(&command.ChangeApplication{Name: "shop", Release: []string{"pay"}})

@@ -3,6 +3,7 @@ package fsm_test
 import (
 	"github.com/pawlhq/pawl/fsm/access"
 	"github.com/pawlhq/pawl/fsm/command"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // applyRareCommands applies, to the state that a history has reached, the commands that random choice lets succeed
@@ -30,7 +31,8 @@ func (c *chaos) applyRareCommands() {
 	apply(&command.RecordBlockedWorker{Worker: "w", Queues: []command.Queue{"a", "b", name}})
 	apply(declareStep("", "a", objectWith(name)))
 	apply(applicationWith(name, "a", "b!"), &command.DeclareSteps{Declarer: name, Steps: []command.StepFacts{{Name: "a", Compensation: "b"}}},
-		&command.ChangeApplication{Name: name, Take: true}, &command.ChangeApplication{Name: name, Delete: true})
+		&command.ChangeApplication{Name: name, Take: true}, &command.ChangeApplication{Name: name, Keep: []types.ExecID{newest}},
+		&command.ChangeApplication{Name: name, Delete: true})
 	apply(&command.AcceptLoss{From: 1, To: 2})
 
 	settings := access.NamespaceSettings{Name: name, MaxOpen: 1}

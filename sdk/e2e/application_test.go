@@ -123,6 +123,50 @@ func TestRollingRestartThatNamesAProgramKeepsItsWork(t *testing.T) {
 	testwait.Until(t, "the run of the trigger", func() bool { return reports.Load() > 0 })
 }
 
+func TestAdoptedExecutionStaysWhenItsFunctionIsTaken(t *testing.T) {
+	for _, taker := range []string{"desk", "desk/1"} {
+		t.Run(taker, func(t *testing.T) {
+			s := newSite(t, 1)
+			program := func(name string) (*pawl.Function[int, string], pawl.Declaration) {
+				refund := pawl.NewStep("refund", func(context.Context, int) (string, error) { return name, nil })
+				return pawl.NewDurable("collect", func(c *pawl.Context, n int) (string, error) {
+					if err := awaitGo(c); err != nil {
+						return "", err
+					}
+					return refund.Call(c, n)
+				}), refund
+			}
+			collect, refund := program("shop")
+			stop := s.serveAs("", collect, refund)
+			e := start(s, collect, 0)
+			s.until(e.ID, hasRef("go"))
+			stop()
+			stop = s.serveAs("shop", collect, refund)
+			s.opts = []pawl.WorkerOption{pawl.WithBuild(taker)}
+			s.serve(program("desk"))
+			testwait.Until(t, "the transfer", func() bool { // It is refused until the worker has registered.
+				_, err := s.Client.Builds().Promote(s.ctx, &apiv1.PromoteBuildRequest{Name: taker, Take: true})
+				return err == nil
+			})
+
+			stop()
+			testwait.Until(t, "the refusal of the deletion", func() bool {
+				_, err := s.Client.Builds().Delete(s.ctx, &apiv1.DeleteBuildRequest{Name: "shop"})
+				if err == nil {
+					t.Fatal("the application was deleted, although its execution would run other code")
+				}
+				return strings.Contains(err.Error(), e.ID)
+			})
+			s.serveAs("shop", collect, refund)
+			later := start(s, collect, 0)
+			for execution, want := range map[*pawl.Execution[string]]string{e: "shop", later: "desk"} {
+				s.must(execution.Signal(s.ctx, "go", 0))
+				wantResult(s, execution, want)
+			}
+		})
+	}
+}
+
 func (s *site) wantSchedules(want ...string) {
 	s.t.Helper()
 	var got []string

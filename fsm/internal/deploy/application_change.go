@@ -10,13 +10,15 @@ import (
 	"github.com/pawlhq/pawl/fsm/internal/trigger"
 )
 
-// ChangeApplication transfers or releases the names of a named application, or deletes it.
+// ChangeApplication changes the names or the executions of a named application, or deletes it.
 func ChangeApplication(s *state.State, c *command.ChangeApplication) (command.Result, *command.Rejection) {
 	rej := build.FindApplication(s, c.Name)
 	switch {
 	case rej != nil:
 	case c.Delete:
 		deleteApplication(s, c.Name)
+	case len(c.Keep) > 0:
+		dispatch.KeepInApplication(s, c.Name, c.Keep)
 	case c.Take:
 		takeNames(s, c.Name)
 	default:

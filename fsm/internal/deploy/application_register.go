@@ -158,7 +158,7 @@ func (x *claim) refuseForeignEntities() *command.Rejection {
 		}
 		refusal := command.Join("cannot register application ", command.Quote(x.c.Name), ": entity type ", command.Quote(f.Entity), " belongs to ")
 		if owner := exclusiveOwner(x.s, &command.RegisterFunction{Entity: f.Entity, ForwardOnly: true}, x.c.Name); owner != "" {
-			return command.Reject(command.Conflict, refusal, "application ", command.Quote(owner), ", and both would change the same states; rename the type, or call it through a remote declaration").
+			return command.Reject(command.Conflict, refusal, "application ", command.Quote(owner), ", and both would change the same states; check the spelling of the name, rename the type, or call it through a remote declaration").
 				Advise("; to transfer the type, first remove it from ", owner, ", and run ", state.AdviseOnBuild("promote", owner).With("release", f.Entity).If("the type should move"))
 		}
 		known, _ := x.s.EntityTypes.Get(f.Entity)

@@ -8,6 +8,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/internal/build"
 	"github.com/pawlhq/pawl/fsm/internal/state"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // A named application shares the plain queues with all other workers without a build. Its tasks have their own lanes, and
@@ -97,6 +98,16 @@ func recordApplication(s *state.State, e *state.Execution, o *command.Offer) *st
 		e.Function.Application = id
 	}
 	return e
+}
+
+// KeepInApplication records an application in those of the executions that belong to it only because it owns their function.
+func KeepInApplication(s *state.State, app string, ids []types.ExecID) {
+	s.Spend(len(ids))
+	for _, id := range ids {
+		if e, ok := s.Find(id); ok && !e.Status.Terminal() && s.RecordedApplication(e) == "" && s.ApplicationOf(e) == app {
+			moveToApplication(s, s.Executions.Mut(e), app)
+		}
+	}
 }
 
 // moveToApplication gives an execution that the caller may change to a named application, and moves its ready tasks to

@@ -1,13 +1,16 @@
 package view
 
 import (
+	"cmp"
 	"iter"
+	"math"
 	"slices"
 
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/internal/build"
 	"github.com/pawlhq/pawl/fsm/internal/deploy"
 	"github.com/pawlhq/pawl/fsm/internal/state"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // NamedApplications returns the names of the named applications, in ascending order.
@@ -37,6 +40,53 @@ func (v View) ApplicationAmong(callers []command.CallerID) string {
 //
 //go:noinline
 func (v View) DeclaredBy(app string) []state.CodeName { return deploy.DeclaredBy(StateOf(v), app) }
+
+// AdoptedExecutions returns the open executions of a function that an unnamed worker has begun, and that belong to an
+// application only because it owns the function.
+func (v View) AdoptedExecutions(function, app string) (ids []types.ExecID) {
+	s := StateOf(v)
+	for e := range v.openExecutionsIn(function, app) {
+		if t, ok := s.FunctionTask(e); ok && t.Polls+t.Retry > 0 && s.RecordedApplication(e) == "" {
+			ids = append(ids, e.ID)
+		}
+	}
+	return ids
+}
+
+// CheckApplicationDeletion refuses to delete an application if one of its executions would continue in another one, whose
+// steps and compensations may differ.
+func (v View) CheckApplicationDeletion(app string) *command.Rejection {
+	for _, n := range v.DeclaredBy(app) {
+		d, _ := v.Declarers(n)
+		if n.Step || d.Owner == "" || d.Owner == app {
+			continue
+		}
+		const isRight = "that application has the right code for it"
+		for e := range v.openExecutionsIn(n.Name, app) {
+			return command.Reject(command.Conflict, "the open executions of ", command.Quote(n.Name), " in application ", command.Quote(app), ", such as ", e.ID.String(),
+				", would run the steps and compensations of application ", command.Quote(d.Owner), "; keep a worker with the name until they have finished").
+				Advise(", or if ", isRight, ", move each one as with ", state.AdviseMove(e.ID, cmp.Or(StateOf(v).ManagingBuild(n.Name), d.Owner)).If(isRight))
+		}
+	}
+	return nil
+}
+
+// openExecutionsIn returns the open executions of a function that belong to a named application, oldest first.
+func (v View) openExecutionsIn(function, app string) iter.Seq[*state.Execution] {
+	return func(yield func(*state.Execution) bool) {
+		s := StateOf(v)
+		var spans []span
+		for _, status := range []types.Status{types.Running, types.Paused} {
+			spans = append(spans, span{kind: spanStatus, status: status, text: function, hi: math.MaxInt64})
+		}
+		w := v.walkSpans(spans, true, state.TimeKey{})
+		for k, more := w.next(); more; k, more = w.next() {
+			if e, ok := s.Find(k.Exec); ok && s.ApplicationOf(e) == app && !yield(e) {
+				return
+			}
+		}
+	}
+}
 
 // Declarers returns the named applications that declare a name, and whether there is any. If a build owns the name, its
 // application is the owner. The result is read only.

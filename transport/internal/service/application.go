@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/def"
@@ -108,6 +109,10 @@ func ownerWarnings(v fsm.View, c *fsm.RegisterApplication) (warnings []string) {
 		warnings = append(warnings, fmt.Sprintf("%s receives the starts and triggers of %s, so application %q runs only the calls of its own functions; "+
 			"%s; to transfer all names that it declares, run `pawl build promote %[3]s --take`", worker.DescribeOwner(owner), listNames(byOwner[owner]), c.Name, cause))
 	}
+	if names := byOwner[""]; len(names) > 0 {
+		warnings = append(warnings, fmt.Sprintf("the other program also continues all open executions of %s that began without a name, with its own steps and compensations; "+
+			"move each one that this program has begun with `pawl execution upgrade ID --build %s`", listNames(names), c.Name))
+	}
 	return warnings
 }
 
@@ -155,6 +160,9 @@ func (b *builds) changeOwners(ctx context.Context, req *apiv1.PromoteBuildReques
 	if req.Percent != nil && *req.Percent != fullShare {
 		return nil, wire.ChangeError(wire.BadField("percent", "needs a build with an id, because a named application has no canary"))
 	}
+	if err := b.keepAdoptedExecutions(ctx, req, before, before.DeclaredBy(req.Name)); err != nil {
+		return nil, err
+	}
 	out, err := b.change(ctx, req.RequestId, req.DryRun, &fsm.ChangeApplication{Name: req.Name, Take: req.Take, Release: req.Release})
 	if err != nil {
 		return nil, err
@@ -169,9 +177,31 @@ func (b *builds) changeOwners(ctx context.Context, req *apiv1.PromoteBuildReques
 	return res, nil
 }
 
+// keepAdoptedExecutions precedes a transfer of names. It records their owners in the executions that those have adopted,
+// which would otherwise follow their functions. Only unnamed workers begin such executions, so no further one can appear.
+func (b *builds) keepAdoptedExecutions(ctx context.Context, req *apiv1.PromoteBuildRequest, v fsm.View, names []fsm.CodeName) error {
+	if !req.Take || req.DryRun {
+		return nil
+	}
+	taker, _, _ := strings.Cut(req.Name, "/")
+	for _, n := range names {
+		d, named := v.Declarers(n)
+		if n.Step || !named || d.Owner == "" || d.Owner == taker {
+			continue
+		}
+		for ids := range slices.Chunk(v.AdoptedExecutions(n.Name, d.Owner), fsm.MaxBulk) {
+			if _, err := b.node.Change(ctx, "", &fsm.ChangeApplication{Name: d.Owner, Keep: ids}); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
 // transferWarnings says which names a transfer takes from whom, and which ones stay with a promoted build.
 func transferWarnings(v fsm.View, app string) (warnings []string) {
 	byOwner, hasFunction := map[string][]string{}, false
+	var ofUnnamed []string
 	for _, n := range v.DeclaredBy(app) {
 		switch d, _ := v.Declarers(n); {
 		case d.Owner == app, slices.Contains(d.Shared, app):
@@ -179,13 +209,19 @@ func transferWarnings(v fsm.View, app string) (warnings []string) {
 			warnings = append(warnings, fmt.Sprintf("%s %q stays with application %q, because a promoted build declares it; first promote a build that lacks it", n.Kind(), n.Name, d.Owner))
 		default:
 			byOwner[d.Owner], hasFunction = append(byOwner[d.Owner], n.Name), hasFunction || !n.Step
+			if !n.Step && d.Owner == "" {
+				ofUnnamed = append(ofUnnamed, n.Name)
+			}
 		}
 	}
 	for _, owner := range slices.Sorted(maps.Keys(byOwner)) {
 		warnings = append(warnings, fmt.Sprintf("application %q takes the new work of %s from %s", app, listNames(byOwner[owner]), worker.DescribeOwner(owner)))
 	}
 	if hasFunction {
-		warnings = append(warnings, fmt.Sprintf("the functions keep their triggers and settings until %q registers again, and executions that have begun stay in their application", app))
+		warnings = append(warnings, fmt.Sprintf("the functions keep their triggers and settings until %q registers again, and executions that have begun in another application stay there", app))
+	}
+	if len(ofUnnamed) > 0 {
+		warnings = append(warnings, fmt.Sprintf("the open executions of %s that unnamed workers have begun will run the steps and compensations of %q", listNames(ofUnnamed), app))
 	}
 	return warnings
 }
@@ -215,6 +251,9 @@ func (b *builds) deleteApplication(ctx context.Context, req *apiv1.DeleteBuildRe
 	}
 	if names := wireApplication(v, req.Name, findQueueWorkers(ctx, b.node)).Workers; len(names) > 0 {
 		return nil, wire.ChangeError(&fsm.Rejection{Code: fsm.Conflict, Message: fmt.Sprintf("application %q has workers, such as %q; stop them first", req.Name, names[0])})
+	}
+	if rej := v.CheckApplicationDeletion(req.Name); rej != nil {
+		return nil, wire.ChangeError(rej)
 	}
 	out, err := b.change(ctx, req.RequestId, req.DryRun, &fsm.ChangeApplication{Name: req.Name, Delete: true})
 	if err != nil {

@@ -64,6 +64,11 @@ func (b *builds) Promote(ctx context.Context, req *apiv1.PromoteBuildRequest) (*
 	}
 	res.Warnings = append(canaryWarnings(before, res.Build, c.Percent), res.Warnings...)
 	res.Warnings = slices.Concat(res.Warnings, migrationWarnings(before, c), rollbackWarnings(before, c))
+	if code, ok := before.BuildDeclarations(req.Name); ok {
+		if err := b.keepAdoptedExecutions(ctx, req, before, fsm.RegisteredNames(&fsm.RegisterApplication{Functions: code.Functions})); err != nil {
+			return nil, err
+		}
+	}
 	out, err := b.change(ctx, req.RequestId, req.DryRun, c)
 	if err != nil {
 		return nil, err

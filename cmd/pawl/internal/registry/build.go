@@ -181,7 +181,7 @@ func newBuildDelete(g *cli.Globals) *cobra.Command {
 				}
 				planned, done := "delete build "+args[0], "deleted"
 				if cli.IsApplicationName(args[0]) {
-					planned, done = "delete the named application "+args[0], "deleted; unnamed workers, or the owners of its functions, continue its executions"
+					planned, done = "delete the named application "+args[0], "deleted; unnamed workers continue its executions"
 				}
 				if cli.IsDryRun(cmd) {
 					return cli.PrintDryRun(g, cmd, planned)
