@@ -65,6 +65,9 @@ func withDetails(node any, t reflect.Type, defaults bool) any {
 		return node
 	}
 	detailed := make(map[string]any)
+	if !defaults && len(fields) > 0 {
+		detailed["~"] = true // The decoder ignores the case of names, so an operator's result may differ in it.
+	}
 	for _, field := range storedFields(t) {
 		child, declared := fields["?"+field.Name]
 		if !declared || hasShadow(t, field) {

@@ -107,8 +107,27 @@ func historyWith(s *state.State, site state.PayloadSite, declaration string, ear
 		h.Changes = withFields(s, h.Changes, declaration, predecessorOf(old.Current, by.Program))
 	}
 	h.Current, h.Defaults = current, withDefaults(h.Defaults, declaration, site.Role)
+	if !slices.Equal(deployedFields(h), deployedFields(old)) {
+		h.CurrentSince = s.Now
+	}
 	changed = !slices.Equal(h.Current, old.Current) || len(h.Changes) != len(old.Changes) || len(h.Defaults) != len(old.Defaults)
 	return shortened(h), changed
+}
+
+// deployedFields returns the paths of the code that receives most work.
+func deployedFields(h state.FieldHistory) (paths []string) {
+	if len(h.Current) > 0 {
+		paths, _ = fields.Flatten(h.Current[0].Declaration)
+	}
+	return paths
+}
+
+// newestFields returns the last set of a history.
+func newestFields(changes []state.FieldChange) (paths []string) {
+	for _, c := range changes {
+		paths = applyChange(paths, c)
+	}
+	return paths
 }
 
 func withCurrent(list []state.ProgramFields, x state.ProgramFields, secondary bool) []state.ProgramFields {
@@ -146,10 +165,7 @@ func withFields(s *state.State, changes []state.FieldChange, declaration, predec
 }
 
 func withChange(s *state.State, changes []state.FieldChange, paths []string) []state.FieldChange {
-	var newest []string
-	for _, c := range changes {
-		newest = applyChange(newest, c)
-	}
+	newest := newestFields(changes)
 	if len(changes) > 0 && slices.Equal(newest, paths) {
 		return changes
 	}

@@ -115,7 +115,13 @@ func inputHistory(s *state.State, e *state.Execution, always bool) string {
 	if len(h.Changes) == 0 || len(h.Changes) == 1 && !always {
 		return ""
 	}
-	return encodeHistory(h, e.Created, inputMembers(h, acceptsLossOfInput(e)))
+	return encodeHistory(h, e.Created, inputMembers(h, acceptsLossOfInput(e) || wasStartedForOlderFields(h, e)))
+}
+
+// wasStartedForOlderFields reports whether a client or a trigger has started e while the deployed code had an older set of
+// fields. The later fields were then removed, or belong to a canary or a domain, so the code ignores them like any unknown field.
+func wasStartedForOlderFields(h state.FieldHistory, e *state.Execution) bool {
+	return e.Parent.IsZero() && e.Created > h.CurrentSince && !slices.Equal(deployedFields(h), newestFields(h.Changes))
 }
 
 func acceptsLossOfInput(e *state.Execution) bool {

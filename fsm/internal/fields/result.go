@@ -16,8 +16,9 @@ type Fit struct {
 	Misread bool
 }
 
-// CheckResult returns the most serious difference between a stored result and a declaration.
-func CheckResult(result []byte, declaration string) Fit {
+// CheckResult returns the most serious difference between a stored result and a declaration. partial means that
+// the reader may declare only some of those fields, as the caller of another program does.
+func CheckResult(result []byte, declaration string, partial bool) Fit {
 	node := []byte(declaration)
 	if inner, ok := expr.Get(result, "result"); ok && expr.Count(result) == 1 && fieldOf(node, "result") == nil {
 		result = inner
@@ -32,7 +33,7 @@ func CheckResult(result []byte, declaration string) Fit {
 	case kind != expr.Map:
 		return Fit{"it is not an object", true}
 	}
-	return check(result, node, "", 0)
+	return check(result, node, "", 0, partial)
 }
 
 // scalarTypes returns the names with which the SDKs declare a string, a number or a Boolean value.
@@ -40,7 +41,7 @@ func scalarTypes() []string {
 	return []string{"str", "string", "int", "int32", "int64", "uint", "uint32", "uint64", "float", "float32", "float64", "number", "bool", "boolean"}
 }
 
-func check(value, node []byte, prefix string, depth int) (worst Fit) {
+func check(value, node []byte, prefix string, depth int, partial bool) (worst Fit) {
 	note := func(fit Fit) {
 		if worst.Problem == "" || fit.Misread && !worst.Misread {
 			worst = fit
@@ -48,10 +49,10 @@ func check(value, node []byte, prefix string, depth int) (worst Fit) {
 	}
 	if element, ok := expr.Index(node, 0); ok && depth < maxDepth {
 		for item := range expr.Elements(value) {
-			note(check(item, element, prefix, depth+1))
+			note(check(item, element, prefix, depth+1, partial))
 		}
 		for _, item := range expr.Members(value) {
-			note(check(item, element, prefix, depth+1))
+			note(check(item, element, prefix, depth+1, partial))
 		}
 	}
 	if expr.KindOf(value) != expr.Map || expr.KindOf(node) != expr.Map || isOpen(node) || depth == maxDepth {
@@ -61,7 +62,7 @@ func check(value, node []byte, prefix string, depth int) (worst Fit) {
 	for name, member := range expr.Members(value) {
 		if child := fieldOf(node, name); child != nil {
 			held = append(held, query.Fold(name))
-			note(check(member, child, prefix+name+".", depth+1))
+			note(check(member, child, prefix+name+".", depth+1, partial))
 		} else if name != "pawl.types" && unknown == "" {
 			unknown = name
 		}
@@ -71,7 +72,7 @@ func check(value, node []byte, prefix string, depth int) (worst Fit) {
 		case !isField(key) || slices.Contains(held, query.Fold(key[1:])):
 		case unknown != "":
 			note(Fit{"the code does not know the field " + prefix + unknown + ", and " + prefix + key[1:] + " is missing",
-				key[0] == '!' || len(held) == 0 || isMisspelling(unknown, key[1:])})
+				key[0] == '!' && !partial || len(held) == 0 || isMisspelling(unknown, key[1:])})
 		case key[0] == '!':
 			note(Fit{Problem: "the field " + prefix + key[1:] + " is missing"})
 		}
@@ -104,11 +105,11 @@ func isOpen(node []byte) bool {
 	return open
 }
 
-// fieldOf returns the declaration of a field, or nil. It ignores case if the name is capitalized, as that of an
-// untagged Go field is, because only Go's decoder ignores case.
+// fieldOf returns the declaration of a field, or nil. It ignores case if the code's decoder does.
 func fieldOf(node []byte, name string) []byte {
+	_, ignoresCase := expr.Get(node, "~")
 	for key, child := range expr.Members(node) {
-		if isField(key) && (key[1:] == name || len(key) > 1 && 'A' <= key[1] && key[1] <= 'Z' && query.Fold(key[1:]) == query.Fold(name)) {
+		if isField(key) && (key[1:] == name || ignoresCase && query.Fold(key[1:]) == query.Fold(name)) {
 			return child
 		}
 	}

@@ -10,7 +10,7 @@ func TestCheckResult(t *testing.T) {
 	}{
 		{receipt, `{"id":"r","cents":1}`, false, false},
 		{receipt, `{"ID":"r","Cents":1,"lines":[]}`, true, true},
-		{`{"!ID":"string","!Cents":"int"}`, `{"id":"r","cents":1}`, false, false},
+		{`{"!ID":"string","!cents":"int","~":true}`, `{"id":"r","Cents":1}`, false, false},
 		{receipt, `{"id":"r","cents":1,"livemode":true}`, true, false},
 		{receipt, `{"id":"r"}`, true, false},
 		{receipt, `{"result":null}`, true, false},
@@ -27,7 +27,7 @@ func TestCheckResult(t *testing.T) {
 		{`{}`, `{"result":1}`, false, false},
 		{``, `{"result":1}`, false, false},
 	} {
-		if fit := CheckResult([]byte(x.result), x.declaration); fit.Problem != "" != x.problem || fit.Misread != x.misread {
+		if fit := CheckResult([]byte(x.result), x.declaration, false); fit.Problem != "" != x.problem || fit.Misread != x.misread {
 			t.Errorf("%s for %s: got %+v, want a problem %v and a refusal %v", x.result, x.declaration, fit, x.problem, x.misread)
 		}
 	}
@@ -43,8 +43,16 @@ func TestWithoutDefaultsLooksThroughListsMapsAndWrappers(t *testing.T) {
 
 func TestMisspelledOptionalFieldIsMisread(t *testing.T) {
 	for name, want := range map[string]bool{"cent": true, "Cents": true, "cnets": true, "centss": true, "cen_ts": true, "cents2": false, "costs": false, "fee": false} {
-		if got := CheckResult([]byte(`{"ref":"x","`+name+`":5}`), `{"!ref":"str","?cents":"int"}`); got.Misread != want || got.Problem == "" {
+		if got := CheckResult([]byte(`{"ref":"x","`+name+`":5}`), `{"!ref":"str","?cents":"int"}`, false); got.Misread != want || got.Problem == "" {
 			t.Errorf("%s: got %+v, want a problem with misread = %t", name, got, want)
+		}
+	}
+}
+
+func TestRemoteCallerMayLackARequiredField(t *testing.T) {
+	for result, want := range map[string]bool{`{"id":"r","note":"by hand"}`: false, `{"id":"r","cnets":1}`: true, `{"note":"by hand"}`: true} {
+		if got := CheckResult([]byte(result), `{"!id":"str","!cents":"int"}`, true); got.Misread != want || got.Problem == "" {
+			t.Errorf("%s: got %+v, want a problem with misread = %t", result, got, want)
 		}
 	}
 }

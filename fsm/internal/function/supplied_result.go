@@ -23,7 +23,7 @@ func ResultShape(s *state.State, e *state.Execution, t *state.Task) string {
 // resultFit compares an operator's result with the declared type. If several programs declare one, the best fit counts.
 func resultFit(s *state.State, e *state.Execution, t *state.Task, result []byte) (best fields.Fit) {
 	for i, declaration := range build.ResultDeclarations(s, e, &s.CallOf(t).Call) {
-		if fit := fields.CheckResult(result, declaration); i == 0 || fit.Problem == "" || best.Misread && !fit.Misread {
+		if fit := fields.CheckResult(result, declaration, !s.IsOwnStep(e, t)); i == 0 || fit.Problem == "" || best.Misread && !fit.Misread {
 			best = fit
 		}
 	}

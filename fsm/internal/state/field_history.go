@@ -44,6 +44,8 @@ type FieldHistory struct {
 	Defaults []fields.Default
 	// Current has the most recent declaration of a few programs, newest first.
 	Current []ProgramFields
+	// CurrentSince is the time since which the first declaration in Current has had its set of fields.
+	CurrentSince types.Millis
 }
 
 // FieldChange is the difference between two sets of fields. Both lists hold sorted paths.
@@ -73,4 +75,5 @@ func fieldHistoryFields(f *store.Codec, k *PayloadSite, h *FieldHistory) {
 		store.Str(f, 1, &p.Program)
 		store.Str(f, 2, &p.Declaration)
 	})
+	store.Signed(f, 8, &h.CurrentSince)
 }
