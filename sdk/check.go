@@ -39,9 +39,13 @@ func (f Finding) String() string {
 // ds is empty. It runs no step and changes nothing, so CI can call it before a deployment. query has
 // the form of Search.Query, and may be empty. As in Worker.Add, ds must include the steps.
 //
-// An open execution of a version that ds lacks is a finding. If ds is empty, that includes the forward-only functions
-// that the program has deleted. So is a classic execution of forward-only code, and the
+// An open execution of a version that ds lacks is a finding. So is a classic execution of forward-only code, and the
 // reverse, because an execution keeps its rules. Masked fields are hidden from the replay.
+// A removed call is a finding if the replay stalls, and a warning if only a later call would stall.
+//
+// If ds is empty, Check also reports the open executions of the forward-only functions that the program has deleted.
+// It only logs a warning if another program may serve such a function.
+//
 // The client's logger gets a warning for each function whose behaviour depends on Rules or MessageOrder, but that
 // does not set the option.
 // If the source of the functions is available, it also gets a warning for each line that reads the system clock.
@@ -70,17 +74,18 @@ func Check(ctx context.Context, c *Client, query string, ds ...Declaration) ([]F
 		c.log.Warn("function reads the system clock", "function", read.Function, "location", read.Location, "advice", clockscan.Advice)
 	}
 	if whole {
-		if err := w.addRemovedFunctions(ctx, names); err != nil {
+		if err := w.addRemovedFunctions(ctx, names, query); err != nil {
 			return nil, fmt.Errorf("check: %w", err)
 		}
 	}
 	var findings []Finding
 	for _, name := range slices.Sorted(maps.Keys(names)) {
+		warned := make(map[string]bool)
 		for e, err := range c.Search(ctx, openExecutions(name, query)) {
 			if err != nil {
 				return findings, fmt.Errorf("check: %w", err)
 			}
-			finding, err := w.check(ctx, e)
+			finding, err := w.check(ctx, e, warned)
 			if err != nil && !errors.Is(err, ErrNotFound) { // It may have been deleted since the search.
 				return findings, fmt.Errorf("check execution %s: %w", e.Id, err)
 			}
@@ -98,7 +103,8 @@ func Check(ctx context.Context, c *Client, query string, ds ...Declaration) ([]F
 }
 
 // addRemovedFunctions adds the forward-only functions that only the deployed version of the program serves to its names.
-func (w *Worker) addRemovedFunctions(ctx context.Context, names map[string]bool) error {
+// It logs a warning for each removed function that has open executions, but that another program may serve.
+func (w *Worker) addRemovedFunctions(ctx context.Context, names map[string]bool, query string) error {
 	req := &apiv1.ListRemovedFunctionsRequest{Functions: slices.Collect(maps.Keys(names))}
 	for name, h := range w.handlers {
 		if h.function == nil {
@@ -112,6 +118,15 @@ func (w *Worker) addRemovedFunctions(ctx context.Context, names map[string]bool)
 	}
 	for _, name := range resp.GetFunctions() {
 		names[name] = true
+	}
+	for _, name := range resp.GetUncertain() {
+		for e, err := range w.client.Search(ctx, openExecutions(name, query)) {
+			if err != nil {
+				return err
+			}
+			w.client.log.Warn("function is not declared, so its open executions continue only if another program serves them", "function", name, "execution", e.Id)
+			break
+		}
 	}
 	return err
 }
@@ -134,8 +149,9 @@ func openExecutions(name, query string) Search {
 	return Search{Query: "workflowType = " + strconv.Quote(name) + " AND status IN (RUNNING, PAUSED)" + query}
 }
 
-// check replays one execution. The finding has no reason if the replay matches.
-func (w *Worker) check(ctx context.Context, e *apiv1.Execution) (Finding, error) {
+// check replays one execution. The finding has no reason if the replay matches. warned has the warnings about removed
+// calls that have been logged for the function.
+func (w *Worker) check(ctx context.Context, e *apiv1.Execution, warned map[string]bool) (Finding, error) {
 	finding := Finding{Execution: e.Id, Function: e.Definition, Stalls: true}
 	if e.Compensating { // The outcome no longer depends on the function's code.
 		return finding, nil
@@ -149,7 +165,7 @@ func (w *Worker) check(ctx context.Context, e *apiv1.Execution) (Finding, error)
 	if err != nil {
 		return finding, err
 	}
-	if finding = w.checkReplay(h, past); finding.Reason == "" {
+	if finding = w.checkReplay(h, past, warned); finding.Reason == "" {
 		finding.Stalls, finding.Reason = false, rulesDifference(past.rules, h.function)
 	}
 	return finding, nil
@@ -167,7 +183,7 @@ func rulesDifference(rules apiv1.FunctionRules, f *functionCode) string {
 }
 
 // checkReplay runs the function of h against the records of an execution.
-func (w *Worker) checkReplay(h *handler, past history) Finding {
+func (w *Worker) checkReplay(h *handler, past history, warned map[string]bool) Finding {
 	finding := Finding{Execution: past.execution, Function: h.function.name}
 	config := w.replayConfig()
 	config.DependsOnRules = w.rulesWarning(h, past.execution)
@@ -195,11 +211,14 @@ func (w *Worker) checkReplay(h *handler, past history) Finding {
 		return finding
 	}
 	m.NoteUnawaitedChildren()
-	if finding.Reason = w.storedArgumentProblem(past.calls); finding.Reason == "" && m.Change() == "" && m.Ending() == nil {
-		finding.Reason = m.SkippedEffect()
-	}
+	finding.Reason = w.storedArgumentProblem(past.calls)
 	if finding.Stalls = finding.Reason != ""; finding.Stalls {
 		return finding
+	}
+	// The replay stops at the current wait, so it cannot see whether a new call follows.
+	if skipped := m.SkippedEffect(); skipped != "" && !warned[skipped] && m.Change() == "" && m.Ending() == nil {
+		warned[skipped] = true
+		w.client.log.Warn("execution may stall", "function", h.function.name, "execution", past.execution, "reason", skipped)
 	}
 	finding.Reason = m.Change()
 	if fail := m.Ending().GetFail(); finding.Reason == "" && fail != nil && (m.Past() || len(past.calls) == 0) {

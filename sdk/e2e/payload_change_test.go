@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -82,6 +83,22 @@ func TestOutdatedWorkerDeclinesANewInputField(t *testing.T) {
 	s.untilStall(accepted, "newer code has written the argument coupon")
 	testwait.Until(t, "the resolution", func() bool { return accepted.Resolve(s.ctx, "$function", pawl.ResolveAgain()) == nil })
 	s.wantNumber(accepted, 500)
+}
+
+func TestStartMayHaveAFieldThatTheDeployedCodeIgnores(t *testing.T) {
+	for name, opts := range map[string][]pawl.WorkerOption{"removed": nil, "in a domain": {pawl.WithDomain("laptop")}} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t, 1)
+			newer := pricing[couponQuote]()
+			s.deployed(pricing[quote]())()
+			s.opts = opts
+			s.deployed(newer)()
+			s.opts = nil
+			s.deployed(pricing[quote]())
+			s.Advance(time.Second)
+			s.wantNumber(start(s, newer, couponQuote{storedQuote, 100}), 500)
+		})
+	}
 }
 
 func TestOutdatedWorkerDeclinesANewArgument(t *testing.T) {
@@ -333,12 +350,16 @@ func TestOperatorsResultIsChecked(t *testing.T) {
 
 	s.must(e.Resolve(s.ctx, "parked_quote", pawl.ResolveResult(map[string]any{"total": "800", "discount": 300})))
 	call := s.untilReason(e, "supplied_result").Remedy.CallId
-	s.must(e.Resolve(s.ctx, call, pawl.ResolveResult(storedQuote)))
+	s.must(e.Resolve(s.ctx, call, pawl.ResolveResult(map[string]any{"Total": 800, "DISCOUNT": 300}))) // Go's decoder ignores case.
 	s.wantNumber(e, 500)
 }
 
-func TestCheckFindsARemovedCall(t *testing.T) {
+// The check cannot see whether a new call follows the wait, and without one the execution completes.
+func TestCheckWarnsOfARemovedCall(t *testing.T) {
 	s := newSite(t, 1)
+	var log strings.Builder
+	client := must(s.Dial(pawl.WithLogger(slog.New(slog.NewTextHandler(&log, nil)))))(t)
+	defer client.Close()
 	step := pawl.NewStep("notify_twice", func(context.Context, int) (int, error) { return 0, nil })
 	program := func(first bool) *pawl.Function[int, int] {
 		return pawl.NewDurable("removed_call", func(c *pawl.Context, _ int) (int, error) {
@@ -353,8 +374,11 @@ func TestCheckFindsARemovedCall(t *testing.T) {
 	}
 	s.deployed(program(true), step)
 	s.until(start(s, program(true), 0).ID, hasRef("go"))
-	if same, removed := s.findings(program(true), step), s.findings(program(false), step); same != "" || !strings.Contains(removed, "stalls: the function no longer makes the recorded call notify_twice") {
-		t.Errorf("got %q for the same code, and %q without the call", same, removed)
+	for _, removed := range []bool{false, true} {
+		findings := must(pawl.Check(s.ctx, client, "", program(!removed), step))(t)
+		if warned := strings.Contains(log.String(), "no longer makes the recorded call notify_twice"); len(findings) > 0 || warned != removed {
+			t.Errorf("removed=%v: got the findings %v and the log %q, want only a warning for a removed call", removed, findings, &log)
+		}
 	}
 }
 
@@ -366,13 +390,14 @@ func TestRemovedListsOnlyTheFunctionsOfTheSameProgram(t *testing.T) {
 	s.deployed(named("order_a"), named("order_b"), named("order_c"), named("library"))
 	s.deployed(named("library"), named("ticket"))
 	for functions, want := range map[string]string{
-		"order_a order_b library order_d": "order_c",
-		"library ticket":                  "",
-		"library mail sms":                "",
+		"order_a order_b library order_d": "[order_c] []",
+		"order_a order_b order_c":         "[] [library]", // The other program serves it.
+		"library ticket":                  "[] []",
+		"library mail sms":                "[] []",
 	} {
 		resp, err := s.Client.Functions().Removed(s.ctx, &apiv1.ListRemovedFunctionsRequest{Functions: strings.Fields(functions)})
-		if s.must(err); strings.Join(resp.Functions, " ") != want {
-			t.Errorf("%s: got %v, want %q", functions, resp.Functions, want)
+		if s.must(err); fmt.Sprint(resp.Functions, resp.Uncertain) != want {
+			t.Errorf("%s: got %v, want %q", functions, resp, want)
 		}
 	}
 }

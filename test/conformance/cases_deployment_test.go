@@ -21,20 +21,14 @@ type change struct {
 
 const resumed = `signal go COMPLETED {"result":0}` + "\n"
 
-const removedCalls = `["do", ["variant",["race",["step","a",1]],null], ["variant",["do",["spawn","t",["sleep",3600000]],["step","a",2]],null], ["step","b",3]]`
-
-var afterRemovedCalls = echoes("a", 1, 3) + "sleep sleep DROPPED\n" + echoes("b", 3, 4) + resumed + `COMPLETED {"result":[3,0]}`
-
 var changes = []change{
 	{ // Calls are reordered.
 		script: `["variant", ["list",["step","a",1],["step","b",2]], ["list",["step","b",2],["step","a",1]]]`,
 		want:   echoes("a", 1, 2) + echoes("b", 2, 3) + resumed + `COMPLETED {"result":[[2,1],0]}`,
 	},
 	{ // Calls are removed, and one of them is still open.
-		script: removedCalls, want: afterRemovedCalls,
-		forwardOnly: &change{ // A new effect would stall, and the check cannot see that none follows the wait.
-			script: removedCalls, finding: "stalls", want: afterRemovedCalls,
-		},
+		script: `["do", ["variant",["race",["step","a",1]],null], ["variant",["do",["spawn","t",["sleep",3600000]],["step","a",2]],null], ["step","b",3]]`,
+		want:   echoes("a", 1, 3) + "sleep sleep DROPPED\n" + echoes("b", 3, 4) + resumed + `COMPLETED {"result":[3,0]}`,
 	},
 	{ // A call has other arguments.
 		script: `["step","a",["variant",1,2]]`, finding: "changes", warns: true,

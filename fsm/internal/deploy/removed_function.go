@@ -10,40 +10,78 @@ import (
 )
 
 // RemovedFunctions returns the forward-only functions that the deployed version of some code serves, and that the code
-// lacks. The deployed version is the most similar current build, recorded program or element of connected. Unchanged code
+// lacks. A function is in uncertain instead of removed if another program may serve it.
+//
+// The deployed version is the most similar current build, recorded program or element of connected. Unchanged code
 // therefore lacks nothing, even if it serves only a part of its application.
-func RemovedFunctions(s *state.State, code command.Program, connected []command.Program) (removed []string) {
-	candidates := slices.Clone(connected)
-	for _, a := range s.Applications.All() {
-		var p command.Program
-		for _, n := range build.CodeOf(s, a.Current).Names() {
-			if n.Step {
-				p.Steps = append(p.Steps, n.Name)
-			} else {
-				p.Functions = append(p.Functions, n.Name)
-			}
-		}
-		candidates = append(candidates, p)
-	}
-	for _, p := range s.Programs.All() {
-		candidates = append(candidates, p.Program)
-	}
+func RemovedFunctions(s *state.State, code command.Program, connected []command.Program) (removed, uncertain []string) {
 	own := codeNames(code)
-	var best []state.CodeName
+	active, replaced := knownPrograms(s, connected, own)
+	deployed := mostSimilar(slices.Concat(active, replaced), own)
+	functions := functionsOf(deployed)
+	// Workers with the same functions run the deployed version. Their steps may differ, because a stream lists only some.
+	others := slices.DeleteFunc(active, func(p []state.CodeName) bool { return slices.Equal(functionsOf(p), functions) })
+	for _, name := range functions {
+		n := state.CodeName{Name: name}
+		if slices.Contains(own, n) || !isForwardOnly(s, name) {
+			continue
+		}
+		// Code that shares only steps with the deployed version may be a new program that will run next to it.
+		if !sharesFunction(deployed, own) || slices.ContainsFunc(others, func(p []state.CodeName) bool { return slices.Contains(p, n) }) {
+			uncertain = append(uncertain, name)
+		} else {
+			removed = append(removed, name)
+		}
+	}
+	return removed, uncertain
+}
+
+// knownPrograms returns the names of the connected workers, current builds and recorded programs. replaced has the
+// recorded earlier versions of the program with the names own. A stopped program is active, because it may start again.
+func knownPrograms(s *state.State, connected []command.Program, own []state.CodeName) (active, replaced [][]state.CodeName) {
+	for _, p := range connected {
+		active = append(active, codeNames(p))
+	}
+	for _, a := range s.Applications.All() {
+		active = append(active, build.CodeOf(s, a.Current).Names())
+	}
+	history := build.ReadProgramHistory(s)
+	for _, p := range s.Programs.All() {
+		if names := codeNames(p.Program); sharesFunction(names, own) && (history.IsReplaced(&p) || build.HasBeenNamed(s, &p.Program)) {
+			replaced = append(replaced, names)
+		} else {
+			active = append(active, names)
+		}
+	}
+	return active, replaced
+}
+
+// mostSimilar returns the program with the highest Jaccard similarity to own. It ignores a program unless the common
+// names are more than half of the shorter list.
+func mostSimilar(programs [][]state.CodeName, own []state.CodeName) (best []state.CodeName) {
 	bestCommon, bestAll := 0, 1
-	for _, p := range candidates {
-		names := codeNames(p)
+	for _, names := range programs {
 		common := len(slices.DeleteFunc(slices.Clone(names), func(n state.CodeName) bool { return !slices.Contains(own, n) }))
 		if all := len(names) + len(own) - common; 2*common > min(len(names), len(own)) && common*bestAll > bestCommon*all {
 			best, bestCommon, bestAll = names, common, all
 		}
 	}
-	for _, n := range best {
-		if !n.Step && !slices.Contains(own, n) && isForwardOnly(s, n.Name) {
-			removed = append(removed, n.Name)
+	return best
+}
+
+func sharesFunction(a, b []state.CodeName) bool {
+	return slices.ContainsFunc(a, func(n state.CodeName) bool { return !n.Step && slices.Contains(b, n) })
+}
+
+// functionsOf returns the sorted names of the functions.
+func functionsOf(names []state.CodeName) (functions []string) {
+	for _, n := range names {
+		if !n.Step {
+			functions = append(functions, n.Name)
 		}
 	}
-	return removed
+	slices.Sort(functions)
+	return slices.Compact(functions)
 }
 
 // isForwardOnly reports whether a current build or a worker without a build declares a function as forward-only.

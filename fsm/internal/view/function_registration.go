@@ -86,9 +86,9 @@ func (v View) ChangesFields(c *command.DeclareFields) bool {
 }
 
 // RemovedFunctions returns the forward-only functions that the deployed version of some code serves, and that the code lacks.
-// connected lists the programs of the connected workers.
+// A function is in uncertain instead of removed if another program may serve it. connected lists the programs of the connected workers.
 //
 //go:noinline
-func (v View) RemovedFunctions(code command.Program, connected []command.Program) []string {
+func (v View) RemovedFunctions(code command.Program, connected []command.Program) (removed, uncertain []string) {
 	return deploy.RemovedFunctions(StateOf(v), code, connected)
 }

@@ -147,7 +147,8 @@ func FieldOf(declaration any, name string) any {
 func (m *Machine) SkippedEffect() string {
 	for _, r := range m.loaded {
 		if m.forwardOnly() && r.future == nil && r.Strict && !r.group.removed && r.Outcome != apiv1.RecordedCall_DROPPED {
-			return "the function no longer makes the recorded call " + r.Ref + ", so its next new call stalls; guard the change with Since"
+			return "the function no longer makes the recorded call " + r.Ref + ", so it stalls if it makes a new call; " +
+				`guard the change with Since, or add Dropped("` + r.Name + `") to the function if no other call repeats that work`
 		}
 	}
 	return ""

@@ -600,7 +600,7 @@ def test_result_of_an_operator_is_checked(client: pawl.Client, name: str, caplog
         assert execution.result(DEADLINE) == 500
 
 
-def test_check_finds_a_removed_call(client: pawl.Client, name: str) -> None:
+def test_check_warns_of_a_removed_call(client: pawl.Client, name: str, caplog: pytest.LogCaptureFixture) -> None:
     @pawl.step(name=f"{name}_notify")
     def notify(number: int) -> None: ...
 
@@ -617,10 +617,10 @@ def test_check_finds_a_removed_call(client: pawl.Client, name: str) -> None:
     with deployed(client, old := release(True), notify):
         until_call(execution := client.start(old), "go")
     assert not findings(client, old, notify)
-    assert f"stalls: the function no longer makes the recorded call {notify.name}" in findings(
-        client, release(False), notify
-    )
     assert not findings(client, release(False, dropped=[notify.name]), notify)
+    assert "no longer makes" not in caplog.text
+    assert not findings(client, release(False), notify)
+    assert f"the function no longer makes the recorded call {notify.name}" in caplog.text
     execution.terminate()
 
 
@@ -643,6 +643,26 @@ def test_check_finds_a_deleted_function_of_the_same_program(client: pawl.Client,
         assert not findings(client, *kept)  # The listed functions may be only a part of the program.
         for execution in executions:
             execution.terminate()
+
+
+def test_check_warns_of_a_function_that_has_moved(
+    client: pawl.Client, name: str, caplog: pytest.LogCaptureFixture
+) -> None:
+    def declare(suffix: str) -> Any:
+        @pawl.durable(name=f"{name}_{suffix}")
+        def main() -> None:
+            pawl.wait_for("go")
+
+        return main
+
+    moved = declare("moved")
+    with deployed(client, declare("a"), declare("b"), moved), deployed(client, moved, declare("x"), declare("y")):
+        until_call(execution := client.start(moved), "go")
+        _targets._declared.clear()
+        kept = [declare("a"), declare("b")]
+        assert not pawl.check(client=client), kept
+        assert f"{moved.name} {execution.id}: the function is not declared" in caplog.text
+        execution.terminate()
 
 
 @pytest.mark.parametrize("place", ["step-argument", "registered-compensation", "step-result", "signal"])

@@ -43,14 +43,17 @@ export interface CheckOptions extends CallOptions {
   client?: Client
   /**
    * Receives a warning for each function that should set `strict`, `rules` or `messageOrder`, for each line that reads
-   * the system clock, and the warnings about entities. The default is the console.
+   * the system clock, and the warnings about removed code and entities. The default is the console.
    */
   logger?: Logger
 }
 
 /**
  * Replays open executions against the declared functions. It runs no step and changes nothing.
+ * A removed call is a finding if the replay stalls, and a warning if only a later call would stall.
+ *
  * Without the option `serve`, it also lists the open executions of forward-only functions that the program has deleted.
+ * It only logs a warning if another program may serve such a function.
  *
  * For each entity type, it reads up to 10,000 stored states, and the open calls of methods that are not declared.
  * A problem that a working deployment can have is a warning, unless the entity is strict or has a state version.
@@ -87,14 +90,19 @@ export async function check(options: CheckOptions = {}): Promise<Finding[]> {
   return findings
 }
 
+const mayHaveMoved = 'the function is not declared, so its open executions continue only if another program serves them'
+
 /** The codes with which a restricted token or an older server refuses to list entities or deleted functions. */
 const unreadable: readonly string[] = ['permission_denied', 'unimplemented', 'not_found']
 
-/** Returns the forward-only functions that only the deployed version of the program serves. */
+/**
+ * Returns the forward-only functions that only the deployed version of the program serves.
+ * It logs a warning for each removed function that has open executions, but that another program may serve.
+ */
 async function removedFunctions(
   client: Client,
   catalog: Catalog,
-  { signal }: CheckOptions,
+  { query, signal }: CheckOptions,
   warn: (message: string) => void,
 ): Promise<string[]> {
   const functions = [...new Set(catalog.functions.map(({ name }) => name))]
@@ -104,6 +112,12 @@ async function removedFunctions(
     catalog.functions.some(({ entity }) => entity && name.startsWith(`${entity.type}.`))
   try {
     const removed = await client.api.functions.removed({ functions, steps }, { signal })
+    for (const name of removed.uncertain.filter((name) => !isMethod(name))) {
+      for await (const { id } of client.search(openExecutions(name, query), { signal })) {
+        warn(`${name} ${id}: ${mayHaveMoved}`)
+        break
+      }
+    }
     return removed.functions.filter((name) => !isMethod(name))
   } catch (error) {
     // The code is malformed if the program has too many names.
@@ -227,8 +241,9 @@ function describeReplay(
   if (fault) return [code.faultKind !== 'rejected signal', withTraceOf(fault + hint, code.faultError)]
   const refused = storedArgumentProblem(calls, steps)
   if (refused) return [true, refused]
+  // The replay stops at the current wait, so it cannot see whether a new call follows.
   const removed = !matcher.change && !outbox.ending && code.skippedRecords.checkRemoved()
-  if (removed) return [true, removed + hint]
+  if (removed) warn(removed, `${target.name} ${executionId}: ${removed}`)
   if (matcher.change || outbox.ending?.case !== 'fail') return [false, matcher.change && matcher.change + hint]
   return [false, matcher.past || calls.length === 0 ? `the function fails: ${outbox.ending.value.reason}${hint}` : '']
 }

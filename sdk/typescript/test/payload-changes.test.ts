@@ -297,7 +297,7 @@ test("an operator's result is checked", async (t) => {
   assert.equal(await run.result(), 500)
 })
 
-test('check finds a removed call', async (t) => {
+test('check warns of a removed call', async (t) => {
   const site = await Site.open(t)
   const notify = pawl.step('notify_twice', (n: number) => n)
   const release = (first: boolean) =>
@@ -309,7 +309,9 @@ test('check finds a removed call', async (t) => {
   await site.deploy(release(true), notify)
   await untilCall(await site.client.start(release(true), undefined), 'go')
   assert.equal(await site.findings(release(true), notify), '')
-  assert.match(await site.findings(release(false), notify), /stalls: .* no longer makes the recorded call notify_twice/)
+  assert.doesNotMatch(site.logger.lines.join(), /no longer makes/)
+  assert.equal(await site.findings(release(false), notify), '')
+  assert.match(site.logger.lines.join(), /no longer makes the recorded call notify_twice/)
 })
 
 test('a drain refuses a build that cannot run a pending compensation, and accepts a new optional field', async (t) => {

@@ -24,6 +24,10 @@ test('check finds the open executions of a deleted forward-only function', async
   ])
   assert.deepEqual(await pawl.check({ client, logger, serve: [order, refund] }), [])
 
+  await site.serve([undeclared('invoice'), undeclared('reminder'), undeclared('receipt')])
+  assert.deepEqual(await pawl.check({ client, logger }), [])
+  assert.match(logger.lines.splice(0).join(), /invoice .*continue only if another program serves them/)
+
   t.mock.method(client.api.functions, 'removed', () => Promise.reject(new pawl.PawlError('unimplemented', 'old node')))
   assert.deepEqual(await pawl.check({ client, logger }), [])
   assert.deepEqual(logger.lines, ['pawl: check cannot look for deleted functions: old node'])

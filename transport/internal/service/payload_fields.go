@@ -100,7 +100,8 @@ func (f *functions) Removed(ctx context.Context, req *apiv1.ListRemovedFunctions
 	for _, name := range req.Functions {
 		code.Functions = append(code.Functions, def.FunctionQueue(name, 1))
 	}
-	return &apiv1.ListRemovedFunctionsResponse{Functions: v.RemovedFunctions(code, connected)}, nil
+	removed, uncertain := v.RemovedFunctions(code, connected)
+	return &apiv1.ListRemovedFunctionsResponse{Functions: removed, Uncertain: uncertain}, nil
 }
 
 // programOfQueues returns the functions and steps of a worker, without its build and its domain.

@@ -266,7 +266,7 @@ export interface ListTriggersRequest { name?: string; read?: Read; }
 export interface ListTriggersResponse { triggers?: DeclaredTrigger[]; position?: string; }
 export interface DeclaredTrigger { name?: string; kind?: string; state?: DeclarationState; source?: string; removed?: boolean; }
 export interface ListRemovedFunctionsRequest { functions?: string[]; steps?: string[]; }
-export interface ListRemovedFunctionsResponse { functions?: string[]; }
+export interface ListRemovedFunctionsResponse { functions?: string[]; uncertain?: string[]; }
 export interface ListFeaturesRequest { }
 export interface ListFeaturesResponse { features?: string[]; }
 export interface ListCallsRequest { executionId?: string; from?: number; read?: Read; inputs?: boolean; }

@@ -93,8 +93,8 @@ export class SkippedRecords {
     const record = forwardOnly ? records.loaded.find((record) => record.strict && isSkipped(record)) : undefined
     return (
       record &&
-      `the function no longer makes the recorded call ${record.ref}, so its next new call stalls; ` +
-        'guard the change with pawl.since'
+      `the function no longer makes the recorded call ${record.ref}, so it stalls if it makes a new call; ` +
+        `guard the change with pawl.since, or ${addDropped(record)} if no other call repeats that work`
     )
   }
 

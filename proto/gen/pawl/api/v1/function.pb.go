@@ -1945,8 +1945,11 @@ func (x *ListRemovedFunctionsRequest) GetSteps() []string {
 }
 
 type ListRemovedFunctionsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Functions     []string               `protobuf:"bytes,1,rep,name=functions,proto3" json:"functions,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The removed functions that no other program declares.
+	Functions []string `protobuf:"bytes,1,rep,name=functions,proto3" json:"functions,omitempty"`
+	// The removed functions that another program may serve.
+	Uncertain     []string `protobuf:"bytes,2,rep,name=uncertain,proto3" json:"uncertain,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1984,6 +1987,13 @@ func (*ListRemovedFunctionsResponse) Descriptor() ([]byte, []int) {
 func (x *ListRemovedFunctionsResponse) GetFunctions() []string {
 	if x != nil {
 		return x.Functions
+	}
+	return nil
+}
+
+func (x *ListRemovedFunctionsResponse) GetUncertain() []string {
+	if x != nil {
+		return x.Uncertain
 	}
 	return nil
 }
@@ -4184,9 +4194,10 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\aremoved\x18\x05 \x01(\bR\aremoved\"Q\n" +
 	"\x1bListRemovedFunctionsRequest\x12\x1c\n" +
 	"\tfunctions\x18\x01 \x03(\tR\tfunctions\x12\x14\n" +
-	"\x05steps\x18\x02 \x03(\tR\x05steps\"<\n" +
+	"\x05steps\x18\x02 \x03(\tR\x05steps\"Z\n" +
 	"\x1cListRemovedFunctionsResponse\x12\x1c\n" +
-	"\tfunctions\x18\x01 \x03(\tR\tfunctions\"\x15\n" +
+	"\tfunctions\x18\x01 \x03(\tR\tfunctions\x12\x1c\n" +
+	"\tuncertain\x18\x02 \x03(\tR\tuncertain\"\x15\n" +
 	"\x13ListFeaturesRequest\"2\n" +
 	"\x14ListFeaturesResponse\x12\x1a\n" +
 	"\bfeatures\x18\x01 \x03(\tR\bfeatures\"\x88\x01\n" +

@@ -250,8 +250,9 @@ class Matcher:
             unused = record.future is None and record.outcome != DROPPED and not record.after_failure
             if unused and record.strict and record.name not in self._dropped:
                 return (
-                    f"the function no longer makes the recorded call {record.ref}, so its next new call stalls; "
-                    "guard the change with pawl.since"
+                    f"the function no longer makes the recorded call {record.ref}, so it stalls if it makes a new "
+                    f'call; guard the change with pawl.since, or add dropped=["{record.name}"] to the function if no '
+                    "other call repeats that work"
                 )
         return ""
 

@@ -35,6 +35,7 @@ from pawl.api.v1.function_pb2 import FunctionRules, ListCallsRequest, ListRemove
 _REJECTED_TOOL_CALL = re.compile(r"the agent now rejects the tool call ([^#,]+)")
 _STAYS_CLASSIC = "the code is forward-only, but the execution keeps its classic rules, so a failing step still ends it"
 _STAYS_FORWARD = "the code is classic, but the execution stays forward-only, so a failing step waits instead of raising"
+_MAY_HAVE_MOVED = "the function is not declared, so its open executions continue only if another program serves them"
 _UNDECLARED_METHOD = "the method is not declared, so this call would block its key; keep the method, or cancel the call"
 
 
@@ -64,7 +65,10 @@ def check(*declarations: Declaration | type, query: str = "", client: Client | N
 
     It runs no step and changes nothing, so CI can call it before a deployment. It also logs a warning for each
     function that needs the option `rules`, `strict` or `message_order`, and for each replayed line that reads the
-    system clock. Without declarations, it also reports the open executions of deleted forward-only functions.
+    system clock. A removed call is a finding if the replay stalls, and a warning if only a later call would stall.
+
+    Without declarations, it also reports the open executions of deleted forward-only functions. It only logs a
+    warning if another program may serve such a function.
 
     For each entity type, it reads up to 10,000 stored states, and the open calls of methods that are not declared.
     A problem that a working deployment can have is a warning, unless the entity is strict or has a state version.
@@ -87,10 +91,10 @@ def check(*declarations: Declaration | type, query: str = "", client: Client | N
     functions = Samplers(TEST_EVENTS, replays=True).attach(functions)
     client, findings = client or default_client(), []
     names = {code.name for code in functions.values()}
-    removed = set() if declarations else _removed_functions(client, names, steps)
+    removed = set() if declarations else _removed_functions(client, names, steps, query)
     known_names = declares(steps, functions.values())
     for name in sorted(names | removed):
-        warnings: dict[str, str] = {}  # the first for each option
+        warnings: dict[str, str] = {}  # the first of each subject
         for found in client.search(_open_executions(name, query)):
             stalls, reason = True, f"version {found.version} of the function is not declared"
             if code := functions.get(f"{name}.v{found.version}"):
@@ -107,15 +111,22 @@ def check(*declarations: Declaration | type, query: str = "", client: Client | N
     return [*findings, *_check_entities(client, list(functions.values()), removed, query)]
 
 
-def _removed_functions(client: Client, functions: Iterable[str], steps: Iterable[str]) -> set[str]:
-    """Returns the forward-only functions that only the deployed version of the program serves."""
+def _removed_functions(client: Client, functions: Iterable[str], steps: Iterable[str], query: str) -> set[str]:
+    """Returns the forward-only functions that only the deployed version of the program serves.
+
+    It logs a warning for each removed function that has open executions, but that another program may serve.
+    """
     try:
-        return set(client.call(ListRemovedFunctionsRequest(functions=functions, steps=steps)).functions)
+        removed = client.call(ListRemovedFunctionsRequest(functions=functions, steps=steps))
     except ClusterError as error:
         if error.code not in ("unimplemented", "malformed") and not isinstance(error, PermissionDenied):
             raise
         log.warning("check cannot look for deleted functions: %s", error)
         return set()
+    for name in removed.uncertain:
+        if found := next(iter(client.search(_open_executions(name, query))), None):
+            log.warning("%s %s: %s", name, found.id, _MAY_HAVE_MOVED)
+    return set(removed.functions)
 
 
 def _open_executions(name: str, query: str) -> str:
@@ -170,8 +181,9 @@ def _replay(
     fault, reason, ending = machine.fault, machine.matcher.finding, machine.ending
     if machine.forward_only and not fault:
         fault = stored_argument_problem(records, steps)
-        if not fault and not reason and ending is None:
-            fault = machine.matcher.skipped_effect()
+        # The replay stops at the current wait, so it cannot see whether a new call follows.
+        if not fault and not reason and ending is None and (skipped := machine.matcher.skipped_effect()):
+            warnings.setdefault(skipped, f"{code.name} {id}: {skipped}")
     if not reason and ending is not None and ending.kind == "fail" and (machine.matcher.past() or not records):
         reason = f"the function fails: {ending.reason}"
     if warning := code.rules_warning(machine.rules_matter or _background_child(machine)):

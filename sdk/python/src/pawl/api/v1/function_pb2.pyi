@@ -314,10 +314,12 @@ class ListRemovedFunctionsRequest(_message.Message):
     def __init__(self, functions: _Optional[_Iterable[str]] = ..., steps: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ListRemovedFunctionsResponse(_message.Message):
-    __slots__ = ("functions",)
+    __slots__ = ("functions", "uncertain")
     FUNCTIONS_FIELD_NUMBER: _ClassVar[int]
+    UNCERTAIN_FIELD_NUMBER: _ClassVar[int]
     functions: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, functions: _Optional[_Iterable[str]] = ...) -> None: ...
+    uncertain: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, functions: _Optional[_Iterable[str]] = ..., uncertain: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ListFeaturesRequest(_message.Message):
     __slots__ = ()
