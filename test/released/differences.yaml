@@ -434,6 +434,14 @@
   corrects: A renamed field got its default, so an order paid the wrong amount. Both changes look the same.
   failures:
     - {programs: [0.6.0 manual/python/test_forward_edges.py], test: "test_a_deployment_removes_one_field_and_adds_another", output: STALLED}
+    - {programs: [0.6.0 manual/python/test_forward_edges.py], test: "test_one_deployment_removes_a_field_and_a_later_one_adds_another", output: STALLED}
+
+- kind: accepted
+  guide: Rolls back code that added a field
+  change: A step or a compensation stalls if its worker would drop an argument that newer code has written.
+  corrects: An old worker dropped a discount, so the order paid the full price. An unimportant field looks the same.
+  failures:
+    - {programs: [0.6.0 manual/python/test_forward_edges.py], test: "test_a_compensation_drops_a_new_argument_after_a_rollback", output: STALLED}
 
 - kind: accepted
   guide: Lets a forward-only function time out
@@ -455,6 +463,13 @@
   corrects: An outage expired the callback before its URL was sent, and the order was refunded.
   failures:
     - {programs: [0.6.0 manual/python/test_forward_edges.py], test: "test_a_callback_times_out_while_its_sender_fails", output: the callback still waits}
+
+- kind: accepted
+  guide: Pauses all queues
+  change: The relative timeout of an open wait does not expire until ten minutes after a pause of all queues.
+  corrects: A signal's wait expired during the pause after a restore, so a shipped order was refunded.
+  failures:
+    - {programs: [0.6.0 manual/python/test_forward_edges.py], test: "test_a_signal_times_out_after_a_short_pause_of_all_queues", output: wait is still open}
 
 - kind: accepted
   guide: Relies on retries after a model's

@@ -273,3 +273,83 @@ def test_an_operator_supplies_a_result_of_another_type(client, server):
         assert outcome(run) == "STALLED"
         out = cli(server, "execution", "resolve", run.id, "--call", "notify", "--result", '{"sent": true}')
         assert out.returncode == 0, out.stderr
+
+
+def test_a_signal_times_out_after_a_short_pause_of_all_queues():
+    @pawl.durable
+    def review() -> str:
+        try:
+            return pawl.wait_for("approved", str, timeout=timedelta(minutes=1))
+        except pawl.TimedOut:
+            return "nobody answered"
+
+    with Sandbox(review) as sandbox:
+        run = sandbox.start(review)
+        wait_for_task(run, "approved")
+        assert cli(sandbox, "queue", "pause", "*").returncode == 0
+        assert cli(sandbox, "queue", "resume", "*").returncode == 0
+        sandbox.advance(timedelta(minutes=2))
+        assert run.info().status == "COMPLETED", "the signal's wait is still open"
+
+
+@dataclass
+class ShortQuote:
+    total: int
+
+
+def test_one_deployment_removes_a_field_and_a_later_one_adds_another(client):
+    with pawl.Worker(*(old := quoting(Quote)), client=client):
+        run = client.start(old[0])
+        wait_for_task(run, "go")
+    with pawl.Worker(*(between := quoting(ShortQuote)), client=client):
+        client.start(between[0]).cancel()
+    with pawl.Worker(*quoting(NewQuote), client=client):
+        run.signal("go")
+        assert outcome(run) == "COMPLETED"
+
+
+def booking(new):
+    def release_seat(quote): ...
+
+    release_seat.__annotations__ = {"quote": NewQuote if new else ShortQuote}
+    step = pawl.step(name="release_seat")(release_seat)
+
+    @pawl.durable(name="book")
+    def book() -> None:
+        pawl.compensate(step, NewQuote(500, "by email") if new else ShortQuote(500))
+        pawl.wait_for("go")
+
+    return book, step
+
+
+def test_a_compensation_drops_a_new_argument_after_a_rollback(client):
+    with pawl.Worker(*booking(new=False), client=client):
+        client.start(booking(new=False)[0]).cancel()
+    with pawl.Worker(*(new := booking(new=True)), client=client):
+        run = client.start(new[0])
+        wait_for_task(run, "go")
+    with pawl.Worker(*booking(new=False), client=client):
+        run.cancel(force=True)
+        assert outcome(run) == "TERMINATED"
+
+
+def test_the_check_accepts_a_removed_call_that_no_call_follows(client):
+    @pawl.step
+    def notify() -> None: ...
+
+    def release(notifies):
+        @pawl.durable(name="order")
+        def order() -> None:
+            if notifies:
+                notify()
+            pawl.wait_for("go")
+
+        return order, notify
+
+    with pawl.Worker(*(old := release(True)), client=client):
+        run = client.start(old[0])
+        wait_for_task(run, "go")
+    assert not pawl.check(*release(False), client=client)
+    with pawl.Worker(*release(False), client=client):
+        run.signal("go")
+        assert outcome(run) == "COMPLETED"

@@ -77,8 +77,8 @@ def test_an_unnamed_worker_removes_a_trigger(client):
         pawl.register(report, client=client)
         return [t.name for t in client.call(ListTriggersRequest(name="report")).triggers]
 
-    assert deploy(pawl.cron("nightly", "0 2 * * *")) == ["nightly"]
-    assert deploy(pawl.cron("daily", "0 3 * * *")) == ["daily"]
+    assert deploy(pawl.Cron("nightly", "0 2 * * *")) == ["nightly"]
+    assert deploy(pawl.Cron("daily", "0 3 * * *")) == ["daily"]
 
 
 def test_a_remote_call_does_not_get_the_compensation_of_its_owner(client):
