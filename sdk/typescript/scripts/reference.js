@@ -24,7 +24,9 @@ const app = await Application.bootstrap({
 const project = await app.convert()
 if (project) app.validate(project)
 if (!project || app.logger.hasErrors() || app.logger.hasWarnings()) process.exit(1)
-console.log(JSON.stringify(names.map(describeModule)))
+// A module without exports is imported only for its side effect, which the manual describes.
+const documented = names.filter((name) => project.getChildByName(name).children)
+console.log(JSON.stringify(documented.map(describeModule)))
 
 function describeModule(name) {
   const isMain = name === 'index'

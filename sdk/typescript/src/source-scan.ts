@@ -1,7 +1,7 @@
 // Searches the source text of a function for the system clock, so that a worker can warn without replacing a global.
 import type { Logger } from './log.js'
 import { readSource } from './replay/bundles.js'
-import { firstDeclarations, installedAt } from './replay/global-clock.js'
+import { earlierLibraries, installedAt } from './replay/global-clock.js'
 import { isUnchecked, problemAt } from './replay/nondeterminism.js'
 import { isForwardOnly, type Spec } from './spec.js'
 
@@ -24,9 +24,9 @@ const beforeRegExp = /^(?:[(,=:[!&|?{};]|=>|return)$/
 const controlKeyword = /^(?:if|for|await|while|switch|catch)$/
 /** These tokens end the expression of an arrow function. */
 const expressionEnd = /^(?:[,;]|const|let|var|return|if|for|while|throw|try)$/
-/** Match a top-level declaration that keeps a reference to Date, or to Date.now. */
-const dateAlias = /^(?:export )?(?:(?:const|let|var) (?!.*=>).*= Date\s*(?:;|$)|class \w+ extends Date\b)/
-const nowAlias = /^(?:export )?(?:const|let|var) (?!.*=>).*\bDate\.now\b(?!\s*\()/
+/** Matches a top-level declaration that keeps a reference to Date or Date.now. */
+const dateAlias =
+  /^(?:export )?(?:(?:const|let|var) (?!.*=>).*(?:\bDate\.now\b(?!\s*\()|= Date\s*(?:;|$))|class \w+ extends Date\b)/
 const maxUses = 20
 
 /** The code between a pair of brackets. */
@@ -73,16 +73,26 @@ export function sourceProblems(target: Spec, includeRandom: boolean): string[] {
   })
 }
 
-/** Describes the aliases of Date that precede the first forward-only declaration of a file. */
+/**
+ * Describes the references to Date that precede the first forward-only declaration of the process. It finds the aliases
+ * in the same file, and some libraries.
+ */
 export function aliasProblems({ location = '' }: Spec): string[] {
   const [, file, line] = /^(.*):(\d+):\d+$/.exec(location) ?? []
-  if (!file || location !== firstDeclarations.get(file) || isUnchecked(file)) return []
+  if (!file || location !== installedAt || isUnchecked(file)) return []
   const lines = (readSource(file) || readSource(`file://${file}`)).split('\n', Number(line) - 1)
   const describe = (number: number) =>
     `the alias or subclass of Date at ${file}:${number} reads the system clock, because it precedes the first ` +
-    'forward-only function of its file; if a function uses it, move it below that declaration, or use Date directly'
-  const bypassesClock = (text: string) => dateAlias.test(text) || (location === installedAt && nowAlias.test(text))
-  return lines.flatMap((text, index) => (bypassesClock(text) ? describe(index + 1) : [])).slice(0, maxUses)
+    'forward-only function; if a function uses it, move it below that declaration, or call Date.now() directly'
+  const aliases = lines.flatMap((text, index) => (dateAlias.test(text) ? describe(index + 1) : []))
+  return [...aliases.slice(0, maxUses), ...earlierLibraries.map(describeLibrary)]
+}
+
+function describeLibrary(name: string): string {
+  return (
+    `${name} may no longer recognize dates, because it was loaded before the first forward-only function replaced ` +
+    "the global Date; make import '@pawlhq/sdk/clock' the first import of the program"
+  )
 }
 
 /** Returns the offsets of the uses outside nested functions. A nested function may be the closure of an inline step. */

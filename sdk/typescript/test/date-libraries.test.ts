@@ -1,9 +1,11 @@
 // Tests forward-only functions with libraries that use Date as a type or as a clock.
+import '../dist/esm/clock.js'
 import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
+import { writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { setImmediate } from 'node:timers/promises'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { Temporal } from '@js-temporal/polyfill'
 import rfdc from 'rfdc'
@@ -52,7 +54,7 @@ const kit = await testKit(undefined, { serve: [], logger: recorder() })
 after(() => kit.close())
 const isRecent = (millis: number) => Math.abs(millis - Date.now()) < 60_000
 
-test('TypeORM and rfdc keep dates, whether they are initialised before or after a declaration', async (t) => {
+test('TypeORM and rfdc keep dates if the program imports the clock first', async (t) => {
   assert.deepEqual(afterDeclaration, untouched)
   const expected = Array<string>(5).fill(due)
   const classic = pawl.fn('classic', () => useLibraries())
@@ -63,16 +65,19 @@ test('TypeORM and rfdc keep dates, whether they are initialised before or after 
   assert.deepEqual(describeDate(), untouched)
 })
 
-test('code beside a running function sees the native Date', async (t) => {
-  let reads = 0
-  const busy = pawl.durableFn('busy', async () => {
-    for (const first = +new Date(); reads < 100; reads++)
-      assert.equal(await setImmediate().then(() => +new Date()), first)
-  })
-  work(t, { serve: [busy] })
-  const run = await kit.start(busy, undefined)
-  while (reads < 100) assert.deepEqual(await setImmediate().then(describeDate), untouched)
-  await run.result()
+test('check warns of a library that was loaded before Date was replaced', (t) => {
+  const file = join(temporaryDirectory(t), 'program.mjs')
+  const warnings = (...modules: string[]) => {
+    const program = `
+      ${modules.map((name) => `await import('${import.meta.resolve(name)}')`).join('\n')}
+      const pawl = await import('${pathToFileURL(sdk).href}')
+      pawl.durableFn('first', () => {})
+      await pawl.check({ client: new pawl.Client({ address: '${kit.address}' }), logger: { ...console, warn: console.log } })`
+    writeFileSync(file, program)
+    return execFileSync(process.execPath, [file], { encoding: 'utf8' })
+  }
+  assert.match(warnings('rfdc'), /rfdc may no longer recognize dates.*@pawlhq\/sdk\/clock/)
+  assert.doesNotMatch(warnings('../dist/esm/clock.js', 'rfdc'), /rfdc/)
 })
 
 test('an instant of @js-temporal/polyfill is the same in each replay', async (t) => {

@@ -18,8 +18,7 @@ const rental = pawl.durableFn('rental', async () => {
 })
 const { now } = Date
 class Stamp extends Date {}
-const Clock = Date
-const Type = Date
+const late = await import('./date-helpers.js')
 
 const kit = await testKit(undefined, { serve: [], logger: recorder() })
 after(() => kit.close())
@@ -54,25 +53,26 @@ test('all forms of Date agree, and other code keeps the system clock', async (t)
   assert.ok(isRecent(Date.now()) && isRecent(+new Stamp()))
 })
 
-test('function code compares the native Date, and its aliases read recorded time', async (t) => {
-  const types = new Map<unknown, string>([[Date, 'date']])
-  const compares = pawl.durableFn('compares', async () => {
-    await pawl.sleep('30 days')
-    const [time, date, Local] = [Date.now(), new Date(), Date]
-    const { constructor } = date
-    const dates = [new Clock(), new Local(), new globalThis.Date(), Reflect.construct(Date, []) as Date]
-    dates.push(constructor === Date ? new Date() : new Date(0))
-    assert.deepEqual(dates.map(Number), Array(5).fill(time))
-    assert.ok(Date === constructor && constructor === Type && [String, Date, Number].includes(Type))
-    assert.deepEqual([types.get(Date), types.get(constructor)], ['date', 'date'])
-    switch (constructor) {
-      case Date:
-        return true
-    }
-  })
+test('the helpers of a later module recognize a date', async (t) => {
+  const recognize = () => [...late.recognize(new Date()), late.clone({ at: new Date() }).at instanceof Date]
+  const compares = pawl.durableFn('compares', recognize)
   work(t, { serve: [compares] })
-  assert.equal(await kit.run(compares, undefined), true)
-  assert.ok(Type === NativeDate && Object.getOwnPropertyDescriptor(globalThis, 'Date')?.value === NativeDate)
+  const expected = Array<boolean>(8).fill(true)
+  assert.deepEqual([await kit.run(compares, undefined), recognize()], [expected, expected])
+})
+
+test('the subclasses and aliases of a later module read recorded time', async (t) => {
+  const read = () => {
+    const Copy = new Date(0).constructor as DateConstructor
+    return [new late.LateStamp(), new late.LateClock(), new late.dependencies.Clock(), new Copy()].map(Number)
+  }
+  const aliases = pawl.durableFn('aliases', async () => {
+    await pawl.sleep('30 days')
+    return read().map((millis) => millis - Date.now())
+  })
+  assert.ok(read().every(isRecent))
+  work(t, { serve: [aliases] })
+  assert.deepEqual(await kit.run(aliases, undefined), [0, 0, 0, 0])
 })
 
 test('code that continues while its function waits reads recorded time', async () => {

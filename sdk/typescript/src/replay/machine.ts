@@ -18,7 +18,7 @@ import { CollectedErrors } from './collected-errors.js'
 import { Compensations } from './compensations.js'
 import { Mismatch, RenamedField } from './conversion-errors.js'
 import { replaceRecord } from './corrections.js'
-import { recordClockDuring, startRecordingClock } from './global-clock.js'
+import { installClock } from './global-clock.js'
 import {
   type CallRecord,
   deliveryEntry,
@@ -180,7 +180,7 @@ export class Machine {
     if (config.strict) installGuards()
     this.forwardOnly = config.rules === FunctionRules.V0_6
     if (this.forwardOnly) {
-      startRecordingClock()
+      installClock()
       this.clock = new RecordedClock(this)
     }
     this.journal = new Journal(known)
@@ -656,8 +656,8 @@ export class Machine {
     clearTimeout(this.watchdog)
     this.watchdog = undefined
     if (this.rejections.endTurn()) return this.schedule()
-    const during = this.forwardOnly ? recordClockDuring : this.config.observer?.during
-    if (!this.stopped && (during ? during(this, () => this.act()) : this.act())) {
+    const { observer } = this.config
+    if (!this.stopped && (observer ? observer.during(this, () => this.act()) : this.act())) {
       this.ran = true
       return this.schedule()
     }

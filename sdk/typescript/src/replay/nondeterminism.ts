@@ -147,7 +147,7 @@ function lineOf(frame: Frame): string {
 }
 
 /** Returns at most limit frames, starting with the caller of callee. */
-export function stackAbove(callee: Callable, limit: number): Frame[] {
+function stackAbove(callee: Callable, limit: number): Frame[] {
   const saved = { prepareStackTrace: Reflect.get(Error, 'prepareStackTrace'), stackTraceLimit: Error.stackTraceLimit }
   const holder: { stack?: unknown } = {}
   try {

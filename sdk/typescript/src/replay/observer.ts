@@ -66,7 +66,7 @@ export class Observer {
   }
 
   /** Observes the function code that a turn runs synchronously. */
-  readonly during = <T>(machine: Machine, turn: () => T): T => {
+  during<T>(machine: Machine, turn: () => T): T {
     const began = this.begin(machine)
     try {
       return turn()
@@ -93,7 +93,7 @@ export class Observer {
   }
 
   private begin(machine: Machine): boolean {
-    if (machine.forwardOnly) return false // The guards and the recorded clock cover all sources.
+    if (machine.forwardOnly) return false // Permanent wrappers cover all sources.
     if (restorers.length > 0 || this.remaining <= 0 || (machine.replaying && !this.options.replays)) return false
     this.remaining--
     for (const [owner, name, source] of unguardedMethods()) {

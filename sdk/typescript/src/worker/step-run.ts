@@ -20,7 +20,6 @@ import { stringify } from '../json.js'
 import type { Logger } from '../log.js'
 import { decode, encode, PayloadTooLarge } from '../payload.js'
 import { type Closure, scope } from '../replay/branch.js'
-import { restoreDate } from '../replay/global-clock.js'
 import { restoreGlobals } from '../replay/observer.js'
 import { PawlError } from '../rpc/error.js'
 import type { Spec } from '../spec.js'
@@ -155,9 +154,7 @@ export class StepRun extends StepScope {
   }
 
   start(): void {
-    // The step may start in a callback that function code has scheduled.
-    restoreGlobals()
-    restoreDate()
+    restoreGlobals() // The step may start in a callback that observed function code has scheduled.
     void scope.run(this, () => withTrace(this.task, () => this.execute()))
   }
 
