@@ -3,6 +3,7 @@
 //
 // TypeScript's types do not exist at run time. The fields are therefore known only from a schema of Zod or Valibot, and
 // from the defaults of an entity.
+import { hasPlainDefault, isPlainFactory } from './default-factories.js'
 import { parse } from './json.js'
 import { decode, type Format, isObject, type Schema } from './payload.js'
 import { metadataNames } from './trigger-metadata.js'
@@ -29,10 +30,8 @@ interface Level {
   fields?: Record<string, unknown> | undefined
   open?: boolean
   element?: unknown
-  /** Returns the input that is equivalent to an absent field. It is unset for a factory that may have a side effect. */
+  /** Returns the input that is equivalent to an absent field, or undefined if its factory may have a side effect. */
   getDefault?: (() => unknown) | undefined
-  /** getDefault may still call such a factory, because Zod 4 hides whether the default is one. */
-  mayCallFactory?: boolean
   /** The schema may return another value than it has received. */
   converts?: boolean
 }
@@ -49,9 +48,6 @@ interface Definition {
 
 /** These wrappers require a value. */
 const transparentTypes = ['nullable', 'readonly', 'pipe', 'pipeline', 'effects', 'branded', 'nonoptional']
-
-/** Matches an arrow function that returns a literal or a variable, without a call, an operator or an assignment. */
-const plainFactory = /^\(\)\s*=>\s*\(?(?:(?!\b(?:new|delete)\b)[\w$\s,:[\]{}]|[.-]\d|'[^'\\]*'|"[^"\\]*"|![01])*\)?$/
 
 /** Returns the declaration of an input as JSON, or an empty string if it is unknown. */
 export function inputFieldsOf(schema: Schema | undefined): string {
@@ -165,8 +161,7 @@ export function schemaLevel(schema: unknown): Level {
   if (inner) {
     const level = schemaLevel(inner)
     if (transparentTypes.includes(type)) return type === 'pipe' ? { ...level, converts: true } : level
-    const isZod4 = node._zod !== undefined
-    return { ...level, optional: true, getDefault: defaultOf(type, def, level, isZod4), mayCallFactory: isZod4 }
+    return { ...level, optional: true, getDefault: defaultOf(type, def, level, node._zod !== undefined) }
   }
   if (type === 'array') return { type, element: def.element ?? def.item ?? def.type }
   if (type === 'record') return { type, element: def.valueType ?? def.value }
@@ -181,7 +176,9 @@ export function schemaLevel(schema: unknown): Level {
 function defaultOf(type: string, def: Definition, inner: Level, isZod4: boolean): Level['getDefault'] {
   if (isZod4) {
     // Zod 4 does not convert a default, so an equal input may have another result.
-    if (type === 'prefault' || (type === 'default' && !inner.converts)) return () => def.defaultValue
+    if (type === 'prefault' || (type === 'default' && !inner.converts)) {
+      return () => (hasPlainDefault(def) ? def.defaultValue : undefined)
+    }
     return type === 'optional' ? inner.getDefault : undefined
   }
   if (type === 'default') return withoutSideEffects(def.defaultValue) // Zod 3 wraps a constant in a function.
@@ -190,7 +187,7 @@ function defaultOf(type: string, def: Definition, inner: Level, isZod4: boolean)
 }
 
 function withoutSideEffects(factory: unknown): Level['getDefault'] {
-  return typeof factory === 'function' && plainFactory.test(String(factory)) ? (factory as () => unknown) : undefined
+  return isPlainFactory(factory) ? factory : undefined
 }
 
 /** Returns undefined if no origin differs from the declaration. */

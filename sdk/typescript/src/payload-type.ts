@@ -3,8 +3,6 @@ import { type Declaration, inputFieldsOf, schemaLevel } from './declared-fields.
 import { looksLikeTime } from './defaults.js'
 import { parse, stringify } from './json.js'
 import { isObject, type Schema } from './payload.js'
-import { scope } from './replay/branch.js'
-import { installedAt } from './replay/global-clock.js'
 import type { PayloadFields } from './work-stream/messages.js'
 
 /** The server's limit for a declaration with defaults. A larger one loses them. */
@@ -20,7 +18,7 @@ export class PayloadType {
   readonly tree: Declaration | undefined
   /** The paths of all fields, such as `lines.cents`. */
   readonly paths = new Set<string>()
-  private detailed: { tree: unknown; callsFactories: boolean } | undefined
+  private detailed: unknown
 
   constructor(private readonly schema: Schema | undefined) {
     const text = inputFieldsOf(schema)
@@ -29,17 +27,9 @@ export class PayloadType {
     addPaths(this.paths, this.tree, '')
   }
 
-  /**
-   * The tree with the constant defaults. The first use evaluates them, and a default must not run as function code.
-   * A process without a forward-only function omits the defaults of Zod 4, because it must never call a factory.
-   */
+  /** The tree with the constant defaults. The first use evaluates them. */
   get withDefaults(): unknown {
-    const callsFactories = installedAt !== undefined
-    if (this.detailed?.callsFactories !== callsFactories) {
-      const tree = scope.run(undefined, () => addDefaults(this.tree, this.schema, callsFactories))
-      this.detailed = { tree, callsFactories }
-    }
-    return this.detailed.tree
+    return (this.detailed ??= addDefaults(this.tree, this.schema))
   }
 }
 
@@ -80,34 +70,28 @@ function addPaths(paths: Set<string>, declaration: Declaration | undefined, pref
   }
 }
 
-function addDefaults(declaration: Declaration | undefined, schema: unknown, callsFactories: boolean): unknown {
+function addDefaults(declaration: Declaration | undefined, schema: unknown): unknown {
   if (typeof declaration !== 'object') return declaration
   const { element, fields = {} } = schemaLevel(schema)
-  if (Array.isArray(declaration)) return [addDefaults(declaration[0], element, callsFactories)]
+  if (Array.isArray(declaration)) return [addDefaults(declaration[0], element)]
   const detailed: Record<string, unknown> = { ...declaration }
   for (const [name, field] of fieldsOf(declaration)) {
-    detailed[`${`?${name}` in declaration ? '?' : '!'}${name}`] = addDefaults(field, fields[name], callsFactories)
-    const { getDefault, mayCallFactory } = schemaLevel(fields[name])
-    const constant = (callsFactories || !mayCallFactory) && constantOf(getDefault)
+    detailed[`${`?${name}` in declaration ? '?' : '!'}${name}`] = addDefaults(field, fields[name])
+    const constant = constantOf(schemaLevel(fields[name]).getDefault)
     if (constant) detailed[`=${name}`] = parse(constant)
   }
   return detailed
 }
 
-/**
- * Returns the JSON of a default, or an empty string unless it is a small constant. Zod 4 hides whether a function
- * generates the default, so a value counts as generated if it varies or looks like a time.
- */
+/** Returns the JSON of a default, or an empty string unless it is small. A time may differ between processes. */
 function constantOf(getDefault: (() => unknown) | undefined): string {
   try {
     const value = getDefault?.()
-    if (value instanceof Promise) value.catch(() => {})
     if (value === undefined) return ''
     const text = stringify(value)
-    const fits = Buffer.byteLength(text) <= maxDefaultBytes && !hasTime(parse(text))
-    return fits && text === stringify(getDefault?.()) ? text : ''
+    return Buffer.byteLength(text) <= maxDefaultBytes && !hasTime(parse(text)) ? text : ''
   } catch {
-    return '' // The default is not JSON, or it needs a running function or step.
+    return '' // The default is not JSON, or its variable is not initialized yet.
   }
 }
 

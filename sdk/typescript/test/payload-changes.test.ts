@@ -21,7 +21,6 @@ function fail(message: string): never {
 }
 
 test('an input declares only its constant defaults, and a result declares none', () => {
-  pawl.durableFn('declares_defaults', () => {}) // Without a forward-only function, Zod 4 declares no default.
   const shape = { '?cents': 'number', '?id': 'string', '?at': 'string', '?note': 'string' }
   const now = () => new Date().toDateString() + ' 00:00'
   const id = () => randomUUID()
