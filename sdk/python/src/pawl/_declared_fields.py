@@ -13,6 +13,7 @@ from pydantic import RootModel
 from pawl._envelope import join_object, split_object
 from pawl._payload import Signature, message_of, to_json
 from pawl._trigger_metadata import METADATA_NAMES
+from pawl._values.hooks import converts_field, converts_input
 from pawl._values.shape import Field, Member, Shape
 
 _MAX_BYTES = 4 << 10  # the server's limit; a larger declaration loses its deepest levels
@@ -25,10 +26,14 @@ _EXTRA = "extra"  # the value of that key if the object only keeps other fields,
 
 
 @lru_cache(1024)
-def declare_fields(shape: Shape) -> str:
-    """Returns the declaration as JSON, or the empty string if it is too large."""
+def declare_fields(shape: Shape, marks_conversions: bool = False) -> str:
+    """Returns the declaration as JSON, or the empty string if it is too large.
+
+    marks_conversions declares the values that a validator converts as unchecked. Origins do not use it, because their
+    declarations must equal those of 0.6.0.
+    """
     for depth in range(_MAX_DEPTH, 0, -1):
-        describer = _Describer()
+        describer = _Describer(marks_conversions)
         tree = describer.describe(shape, depth)
         if isinstance(tree, dict):
             tree = {key: node for key, node in tree.items() if key[1:] not in METADATA_NAMES}
@@ -87,25 +92,29 @@ def _other_origins(shape: Shape, origins: str, kind: str) -> Sequence[Any]:
 
 
 class _Describer:
-    def __init__(self) -> None:
+    def __init__(self, marks_conversions: bool) -> None:
         self.nodes = 0
+        self._marks_conversions = marks_conversions
 
-    def describe(self, shape: Shape, depth: int) -> Any:
+    def describe(self, shape: Shape, depth: int, converted: bool = False) -> Any:
+        """Returns the declaration of a shape. converted means that an enclosing validator receives the raw value."""
         self.nodes += 1
+        converted = self._marks_conversions and (converted or converts_input(shape))
         members = [m for m in shape.members if not issubclass(m.cls, RootModel)]  # Its content is also a member.
         if len(members) != 1 or not depth or self.nodes > _MAX_NODES:
-            return shape.name
+            return _ANY if converted else shape.name
         member = members[0]
         if member.has_fields:
-            return self._object(member, depth)
+            return self._object(member, depth, converted)
         if member.arguments and (not issubclass(member.cls, tuple) or ... in member.arguments):
-            return [self.describe(shape.child("" if member.is_mapping else 0), depth - 1)]
-        return member.name
+            return [self.describe(shape.child("" if member.is_mapping else 0), depth - 1, converted)]
+        return _ANY if converted else member.name
 
-    def _object(self, member: Member, depth: int) -> dict[str, Any]:
-        node: dict[str, Any] = {_ANY: others} if (others := _other_fields(member)) else {}
+    def _object(self, member: Member, depth: int, converted: bool) -> dict[str, Any]:
+        node: dict[str, Any] = {_ANY: others} if (others := _ANY if converted else _other_fields(member)) else {}
         for field in member.fields:
-            keys, child = dict.fromkeys((*field.input_keys, field.output_key)), self.describe(field.shape, depth - 1)
+            keys = dict.fromkeys((*field.input_keys, field.output_key))
+            child = self.describe(field.shape, depth - 1, converted or converts_field(member, field))
             prefix = "!" if len(keys) == 1 and _is_required(member, field) else "?"
             node |= {prefix + key: child for key in keys if key != field.name or _is_read_by_name(member, field)}
         return node

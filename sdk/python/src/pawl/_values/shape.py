@@ -82,6 +82,7 @@ class Shape:
     def __init__(self, annotation: Any) -> None:
         self.annotation = annotation
         self.annotated = False  # It has metadata, such as a validator.
+        self.metadata: list[Any] = []
         self.members = [Member(member) for member in self._flatten(annotation) if member is not types.NoneType]
         self._uniform = not any(m.has_fields or issubclass(m.cls, tuple) for m in self.members)
         self._children: dict[object, Shape] = {}
@@ -144,6 +145,7 @@ class Shape:
         nested: Iterable[Any] = ()
         if origin is Annotated or getattr(origin, "_name", "") in _QUALIFIERS:
             self.annotated |= origin is Annotated
+            self.metadata += arguments[1:]
             nested = arguments[:1]
         elif origin in (typing.Union, types.UnionType):
             nested = arguments
