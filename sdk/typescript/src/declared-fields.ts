@@ -34,6 +34,8 @@ interface Level {
   getDefault?: (() => unknown) | undefined
   /** The schema may return another value than it has received. */
   converts?: boolean
+  /** The schema accepts values of other types, because it coerces or preprocesses them, or has a fallback. */
+  lenient?: boolean
 }
 
 /** The parts of the definitions of Zod 3, Zod 4 and Valibot that this module reads. */
@@ -52,6 +54,11 @@ const transparentTypes = ['nullable', 'readonly', 'pipe', 'pipeline', 'effects',
 /** Returns the declaration of an input as JSON, or an empty string if it is unknown. */
 export function inputFieldsOf(schema: Schema | undefined): string {
   return schema ? declare(schema, schemaLevel) : ''
+}
+
+/** Like inputFieldsOf, but keeps the server from checking the parts of a result that accept values of other types. */
+export function resultFieldsOf(schema: Schema | undefined): string {
+  return schema ? declare(schema, resultLevel) : ''
 }
 
 /** Returns the declaration of a state as JSON. The defaults replace a schema that cannot be read. */
@@ -151,17 +158,37 @@ function valueLevel(value: unknown): Level {
   return { type: value === null ? 'null' : Array.isArray(value) ? 'array' : typeof value, optional: true, fields }
 }
 
+/** The element of a list whose schema is lenient. */
+class UncheckedElement {
+  constructor(readonly schema: unknown) {}
+}
+
+/** An unchecked part keeps its fields, because the history of a result still reveals renames. */
+function resultLevel(node: unknown): Level {
+  const inherited = node instanceof UncheckedElement
+  const level = schemaLevel(inherited ? node.schema : node)
+  if (!inherited && !level.lenient) return level
+  const element = level.element ? new UncheckedElement(level.element) : undefined
+  return { ...level, type: 'unknown', optional: true, open: true, element }
+}
+
 /** Reads the outermost level of a schema. */
 export function schemaLevel(schema: unknown): Level {
   const node = schema as { _zod?: { def: Definition }; _def?: Definition; '~standard'?: { vendor?: string } }
   const def = node._zod?.def ?? node._def ?? (node['~standard']?.vendor === 'valibot' ? (schema as Definition) : {})
   const type = def.typeName?.slice('Zod'.length).toLowerCase() ?? (typeof def.type === 'string' ? def.type : 'unknown')
+  const level = definitionLevel(type, def, node._zod !== undefined)
+  const lenient = type === 'catch' || type === 'transform' || def.coerce === true || 'fallback' in def
+  return lenient ? { ...level, lenient } : level
+}
+
+function definitionLevel(type: string, def: Definition, isZod4: boolean): Level {
   if (def.effect?.type === 'preprocess') return { type: 'unknown', optional: true } // It may convert an old field.
   const inner = def.innerType ?? def.wrapped ?? def.in ?? def.schema ?? (type === 'branded' ? def.type : undefined)
   if (inner) {
     const level = schemaLevel(inner)
     if (transparentTypes.includes(type)) return type === 'pipe' ? { ...level, converts: true } : level
-    return { ...level, optional: true, getDefault: defaultOf(type, def, level, node._zod !== undefined) }
+    return { ...level, optional: true, getDefault: defaultOf(type, def, level, isZod4) }
   }
   if (type === 'array') return { type, element: def.element ?? def.item ?? def.type }
   if (type === 'record') return { type, element: def.valueType ?? def.value }

@@ -1,5 +1,5 @@
 // Declares the types of payloads to the server. docs/internals/renamed-fields.md specifies the format.
-import { type Declaration, inputFieldsOf, schemaLevel } from './declared-fields.js'
+import { type Declaration, inputFieldsOf, resultFieldsOf, schemaLevel } from './declared-fields.js'
 import { looksLikeTime } from './defaults.js'
 import { parse, stringify } from './json.js'
 import { isObject, type Schema } from './payload.js'
@@ -21,9 +21,8 @@ export class PayloadType {
   private detailed: unknown
 
   constructor(private readonly schema: Schema | undefined) {
-    const text = inputFieldsOf(schema)
-    this.text = opaque.includes(text) ? '' : text
-    this.tree = this.text ? (JSON.parse(text) as Declaration) : undefined
+    this.text = unlessOpaque(inputFieldsOf(schema))
+    this.tree = this.text ? (JSON.parse(this.text) as Declaration) : undefined
     addPaths(this.paths, this.tree, '')
   }
 
@@ -48,7 +47,8 @@ export function payloadTypeOf(schema: Schema | undefined): PayloadType {
 export function payloadFields(input: Schema | undefined, result: Schema | undefined): PayloadFields {
   const { text, withDefaults } = payloadTypeOf(input)
   const detailed = text && stringify(withDefaults)
-  return { input: Buffer.byteLength(detailed) <= maxInputBytes ? detailed : text, result: payloadTypeOf(result).text }
+  const fits = Buffer.byteLength(detailed) <= maxInputBytes
+  return { input: fits ? detailed : text, result: unlessOpaque(resultFieldsOf(result)) }
 }
 
 /** Returns the declaration of the input of a request or a sent signal, with its defaults. */
@@ -59,6 +59,10 @@ export function envelopeFields(payload: Schema | undefined, start?: Schema): unk
 /** Returns the names and declarations of the fields of an object. */
 export function fieldsOf(declaration: Record<string, Declaration>): [name: string, field: Declaration][] {
   return Object.entries(declaration).flatMap(([key, field]) => (/^[!?]/.test(key) ? [[key.slice(1), field]] : []))
+}
+
+function unlessOpaque(text: string): string {
+  return opaque.includes(text) ? '' : text
 }
 
 function addPaths(paths: Set<string>, declaration: Declaration | undefined, prefix: string): void {
