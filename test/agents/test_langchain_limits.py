@@ -236,12 +236,11 @@ def test_the_model_does_not_see_that_an_mcp_server_has_died(sandbox: Sandbox, tm
 
 
 @pytest.mark.parametrize("step", [whole_graph, whole_agent])
-def test_a_step_is_parked_before_a_second_call_gets_the_same_key(sandbox: Sandbox, step: Any) -> None:
+def test_a_step_warns_if_two_calls_read_its_key(sandbox: Sandbox, step: Any, caplog: pytest.LogCaptureFixture) -> None:
     scenario["key"] = lambda key, order: key
     model.play(call("refund", order="A"), call("refund", order="B"), "done")
-    (stall,) = sandbox.wait_stalled(run := start(sandbox, step))
-    assert ("pawl.langgraph" in stall.text, len(effects)) == (True, 1)
-    run.terminate()
+    start(sandbox, step).result()
+    assert ("share one idempotency key" in caplog.text, len(effects)) == (True, 2)
 
 
 @pytest.mark.parametrize(
@@ -251,6 +250,12 @@ def test_a_step_is_parked_before_a_second_call_gets_the_same_key(sandbox: Sandbo
         (limited, "AA", lambda key, order: key, 1),
         (limited, "AB", lambda key, order: f"{key}:{order}", 2),
         (limited, "AB", lambda key, order: order + key, 2),
+        (limited, "AB", lambda key, order: ":".join([key, order]), 2),
+        (limited, "AB", lambda key, order: "%s:%s" % (key, order), 2),  # noqa: UP031
+        (limited, "AB", lambda key, order: f"{key!s}:{order}", 2),
+        (limited, "AB", lambda key, order: f"{key[:16]}:{order}", 2),
+        (limited, "AB", lambda key, order: key.encode() + order.encode(), 2),
+        (limited, "AB", lambda key, order: (key, order), 2),
         (classic_limited, "AB", lambda key, order: key, 1),
     ],
 )

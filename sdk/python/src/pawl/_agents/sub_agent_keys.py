@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from typing import Any, NoReturn, cast
 
 from pawl._context import IN_FUNCTION_CAVEAT, NEEDS_IN_FUNCTION
-from pawl._errors import DefectAfterEffect, Terminal
+from pawl._errors import Terminal
 from pawl._worker.attempt import Attempt, attempt, current_attempt
 
 # The attempt that sub-agents get. It is set only in a tool step of a forward-only function.
@@ -72,39 +72,24 @@ def step_key() -> str:
     return original.idempotency_key
 
 
-class _SharedKey(str):
-    """The key of an ordinary step. It notes whether a tool has built its own key from it."""
-
-    is_derived = False
-
-    def __format__(self, spec: str) -> str:
-        self.is_derived = True
-        return super().__format__(spec)
-
-    def __add__(self, other: str) -> str:
-        return f"{self}{other}"
-
-    def __radd__(self, other: str) -> str:
-        return f"{other}{self}"
-
-
 class _SharingAttempt(_AttemptProxy):
     @property
     def idempotency_key(self) -> str:
-        keys = self.original._tool_keys
-        key, arguments = keys.setdefault(self.tool, (_SharedKey(self.original.idempotency_key), self.arguments))
-        problem = f"all tools of the agent in the step {self.step} share one idempotency key"
-        advice = "await the agent in a forward-only function, or make its graph durable with pawl.langgraph"
-        if arguments != self.arguments and self._forward_only and not key.is_derived:
-            raise DefectAfterEffect(f"{problem}, so a provider would drop this call of {self.tool}; {advice}")
-        if arguments != self.arguments or len(keys) > 1:
-            self.warn(f"{problem}; {advice}")
-        return cast(str, key)
+        readers = self.original._key_readers
+        if readers.setdefault(self.tool, self.arguments) != self.arguments or len(readers) > 1:
+            problem = f"all tools of the agent in the step {self.step} share one idempotency key"
+            risk = "a provider drops every call after the first, unless each call derives its own key"
+            advice = "await the agent in a forward-only function, or make its graph durable with pawl.langgraph"
+            self.warn(f"{problem}, so {risk}; {advice}")
+        return cast(str, self.original.idempotency_key)
 
 
 @contextlib.contextmanager
 def guard_step_key(tool: str, arguments: Any, warn: Callable[[str], None]) -> Iterator[None]:
-    """Parks an ordinary step that runs a whole agent, before two different calls of one tool use its key."""
+    """Warns if different tool calls of an agent in an ordinary step read that step's key.
+
+    It cannot refuse them, because each call may derive a distinct key from it.
+    """
     proxy: Any = _SharingAttempt(current := current_attempt.get(), tool=tool, arguments=arguments, warn=warn)
     token = current_attempt.set(proxy if type(current) is Attempt else current)
     try:

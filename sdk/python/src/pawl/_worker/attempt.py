@@ -166,8 +166,7 @@ class Attempt:
     _emitter: Emitter | None = field(default=None, repr=False)
     _on_lease_lost: Callable[[], None] | None = field(default=None, repr=False)
     _closure: Closure | None = field(default=None, repr=False)
-    _forward_only: bool = field(default=False, repr=False)  # The caller is a forward-only execution.
-    _tool_keys: dict[str, Any] = field(default_factory=dict, repr=False)  # the first key that each agent tool has read
+    _key_readers: dict[str, Any] = field(default_factory=dict, repr=False)  # the first arguments of each agent tool
     _ended: bool = field(default=False, repr=False)
     _expired: bool = field(default=False, repr=False)  # The step has outlasted its serverless invocation.
 

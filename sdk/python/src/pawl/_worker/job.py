@@ -234,7 +234,6 @@ def _await_on(loop: asyncio.AbstractEventLoop, job: Job, awaitable: Awaitable[An
 def _prepare(job: Job, code: StepCode) -> dict[str, Any]:
     """Sets the context variables of the attempt, and returns its arguments."""
     attempt, name = job.attempt, job.attempt.step
-    attempt._forward_only = job.rules == RULES_0_6
     current_attempt.set(attempt)
     if current_context.get() is not attempt.context:
         current_context.set(attempt.context)

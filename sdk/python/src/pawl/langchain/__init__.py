@@ -21,7 +21,6 @@ The adapter refuses these features:
 
 - Any other LangGraph graph, also as the parent of an agent. Use `pawl.langgraph`.
 - A checkpointer other than `ExecutionSaver`, a cache, and `ShellToolMiddleware`.
-- In an ordinary step, two different calls of one tool that use the step's idempotency key unchanged.
 - A model that is not a `BaseChatModel`, and `ModelFallbackMiddleware` without `on_error`.
 - `publish="checked"` with a `response_format`, because middleware that redacts a message leaves the parsed copy.
 """
