@@ -8,6 +8,7 @@ import concurrent.futures
 import contextlib
 import contextvars
 import copy
+import itertools
 import json
 import re
 import sqlite3
@@ -15,6 +16,7 @@ import sys
 import threading
 import uuid
 from collections.abc import Callable, Iterator
+from functools import partial
 from typing import Any, NoReturn, Unpack, cast
 
 from langchain_core.callbacks import BaseCallbackHandler
@@ -31,7 +33,7 @@ from pydantic import ValidationError
 
 from pawl._agents.exact_types import apply_tags
 from pawl._agents.objects import children_of
-from pawl._agents.provider_errors import end_retries_of_permanent_errors
+from pawl._agents.provider_errors import Rejected, end_retries_of_permanent_errors
 from pawl._agents.steps import Record, StepOptions, Unsupported, check_options, in_function_code, is_forward_only
 from pawl._agents.tool_errors import call_effect_step, call_effect_step_async, pack_loosely
 from pawl._calls import invocation_of
@@ -50,6 +52,8 @@ _MAX_STATES = 10
 _OPTIONS = sorted({name for run in (Pregel.invoke, Pregel.stream) for name in run.__kwdefaults__ or ()})
 _RESULT = '{"messages": [{"role":"ai","content":"OK"}]}'
 _RESOLVE_ADVICE = f"a retry parks again, so check the thread, and resolve with --error, or a --result like {_RESULT}"
+_SKIP_ADVICE = "check the node's effects, skip it with update_state(config, output, as_node), and invoke with None"
+_TERMINAL = "Terminal after input"  # starts the stored error of a task that has read a key and raised Terminal
 _SQLITE_FILE = "SELECT file FROM pragma_database_list WHERE name = 'main'"
 
 
@@ -220,6 +224,9 @@ class _Run(BaseCallbackHandler):
         self.attempt, self.graph, self.options = attempt(), graph, {**options, "durability": "sync"}
         metadata = {"pawl_call": (key := self.attempt.idempotency_key), "pawl_entrypoint": next(iter(graph.nodes))}
         metadata["pawl_execution"], self.known = self.attempt.execution_id, known
+        self.before = options.get("interrupt_before") or graph.interrupt_before_nodes
+        self.after = options.get("interrupt_after") or graph.interrupt_after_nodes
+        metadata["pawl_breakpoints"] = bool(self.before or self.after)
         self.thread_id = str(merge_configs(graph.config, config).get("configurable", {}).get("thread_id", key))
         self.thread: RunnableConfig = {"configurable": {"thread_id": self.thread_id}}
         self.config = merge_configs(config, self.thread, {"metadata": metadata, "callbacks": [self]})
@@ -227,6 +234,8 @@ class _Run(BaseCallbackHandler):
         self.at_breakpoint, self.is_command, self.answers = False, False, dict[str, Any]()
         self.stored, self.used_keys, self.writing = set[str](), set[str](), set[concurrent.futures.Future[None]]()
         self.scopes: dict[Any, tuple[str, str, dict[str, str]]] = {}  # by run id: task, tool call, the task's calls
+        self.parents, self.errors = set[str](), dict[str, BaseException]()  # by task and tool call
+        self.counters = dict[str, Iterator[int]]()
 
     def check_nodes(self, saved: Any, nodes: Any, channels: Any, entrypoint: str = "") -> None:
         """Parks the call if a checkpoint has work for an unknown node, because LangGraph would skip that work."""
@@ -250,21 +259,38 @@ class _Run(BaseCallbackHandler):
         if not (is_seen and (is_own or _position(origin)["checkpoint"] == self.known["checkpoint"])):
             self.park("has been advanced by another invocation since this execution's last call")
 
+    def check_keys(self, input: Any, states: list[Any]) -> None:
+        """Parks a new call that would repeat a node's effects with new keys, or send new data with a rejected key."""
+        for state in states[1:] if (states[0].metadata or {}).get("source") == "update" else ():
+            has_run = state.metadata.get("pawl_breakpoints") is False  # A crash leaves no interrupt or error.
+            has_run |= any(task.interrupts or task.error for task in state.tasks)
+            for name in {task.name for task in state.tasks} & set(states[0].next) if has_run else ():
+                problem = f"was edited by update_state after the node {name} had started, so its keys would change"
+                self.park(problem, f"{_SKIP_ADVICE}; next time, pass Command(update=..., resume=...) instead")
+        for task in states[0].tasks if input else ():
+            if str(task.error).startswith(_TERMINAL) and not task.error.startswith(self.terminal_prefix):
+                problem = f"would reuse the keys of the node {task.name}, which has raised Terminal for another input"
+                self.park(problem, f"invoke with a new input, which starts again, or {_SKIP_ADVICE}")
+
     def plan(self, input: Any, saved: Any, states: list[Any]) -> Any:
         """Returns the input that continues the thread. The step's checkpoint records where the call has started."""
         state, parent = states[0], states[:2][-1]
         has_started = (metadata := state.metadata or {}).get("pawl_call") == self.attempt.idempotency_key
         if saved and (has_started or isinstance(input, Command | None)):  # A new input discards the thread's work.
             self.check_nodes(saved, self.graph.nodes, self.graph.channels, metadata.get("pawl_entrypoint", ""))
-        if isinstance(self.known, dict) and isinstance(input, Command | None) and not last_checkpoint():
-            self.check_owner(input, states)
+        data = [input.resume, input.update] if isinstance(input, Command) else None
+        self.terminal_prefix = f"{_TERMINAL} {digest(self.graph.checkpointer.serde.dumps_typed(data)[1].hex())}:"
+        if isinstance(input, Command | None) and not last_checkpoint():
+            if isinstance(self.known, dict):
+                self.check_owner(input, states)
+            self.check_keys(input, states)
+        self.plain_tasks = [t.id for t in state.tasks if metadata["source"] == "loop" and "pawl_call" not in metadata]
         head, pending = state.config["configurable"].get("checkpoint_id"), sorted({i.id for i in state.interrupts})
         self.start = last_checkpoint() or {"base": head, "interrupts": pending, "counts": {}}
         checkpoint(self.start)
         if has_started:
-            before = self.options.get("interrupt_before") or self.graph.interrupt_before_nodes
-            after = self.options.get("interrupt_after") or self.graph.interrupt_after_nodes
-            for nodes, tasks in ((before, state.tasks), (after, parent.tasks if metadata["source"] == "loop" else ())):
+            finished = parent.tasks if metadata["source"] == "loop" else ()
+            for nodes, tasks in ((self.before, state.tasks), (self.after, finished)):
                 self.at_breakpoint |= any(t.name != "__start__" and (nodes == "*" or t.name in nodes) for t in tasks)
             return None  # With this input, LangGraph would pass a static breakpoint that nobody has seen.
         if head != self.start["base"] or (not self.start["counts"] and pending != self.start["interrupts"]):
@@ -277,7 +303,8 @@ class _Run(BaseCallbackHandler):
         is_map = isinstance(value, dict) and value and all(re.fullmatch("[0-9a-f]{32}", str(key)) for key in value)
         self.answers = value if is_map else dict.fromkeys(self.start["interrupts"], value)
         if not self.answers.keys() <= set(ids := self.start["interrupts"]) or not (is_map or len(ids) == 1):
-            self.park(f"has no interrupt that the resume identifies (pending: {len(ids)})")
+            advice = "after update_state or at a breakpoint, invoke with None; " if state.tasks and not ids else ""
+            self.park(f"has no interrupt that the resume identifies (pending: {len(ids)})", advice + _RESOLVE_ADVICE)
         return Command(update=input.update, goto=input.goto, resume=self.answers)  # Ids cannot match a later interrupt.
 
     @contextlib.contextmanager
@@ -288,17 +315,18 @@ class _Run(BaseCallbackHandler):
         vars(saver).update(vars(original))
         try:
             with end_retries_of_permanent_errors(raises=False):
-                yield self.graph.copy({"checkpointer": saver}), start
+                try:
+                    yield self.graph.copy({"checkpointer": saver}), start
+                finally:
+                    current_attempt.reset(token)
+                    if self.failures:
+                        raise self.failures[0]
         except GraphRecursionError as error:  # Each retry would get a new limit.
             raise Exhausted(str(error), type=type(error).__name__) from None
         except AttributeError as error:  # LangGraph 1.3 fails in this way before that subgraph's first node.
             if "checkpoint_fut" in str(error):
                 raise Defect("a durable graph cannot have a subgraph with checkpointer=False") from None
             raise
-        finally:
-            current_attempt.reset(token)
-            if self.failures:
-                raise self.failures[0]
 
     def fail(self, error: Exception) -> NoReturn:
         """Ends the attempt, even if a node catches the error. LangGraph does not retry or handle GraphDrained."""
@@ -311,18 +339,33 @@ class _Run(BaseCallbackHandler):
         if self.failures or self.attempt.stopping:
             self.fail(Failure("the step has been stopped"))
 
-    def enter(self, *_: Any, run_id: Any, parent_run_id: Any = None, metadata: Any = None, **__: Any) -> bool:
+    def check_retry(self, scope: str) -> None:
+        """Leaves the retry of a task or tool with nested tasks to Pawl. LangGraph would give them new ids and keys."""
+        if any(parent.startswith(f"{scope}/") for parent in self.parents.copy()):
+            if isinstance(error := self.errors.get(scope), Terminal):
+                raise error  # Pawl would not retry it, so the graph's error handlers get it.
+            self.fail(error if isinstance(error, Exception) else Failure("a node or a tool has timed out or restarted"))
+
+    def enter(self, *_: Any, run_id: Any, parent_run_id: Any = None, metadata: Any = None, **options: Any) -> bool:
         """Reports whether a chain starts a task. Its id and its input depend on the writes in flight, so it waits."""
         scope, task = self.scopes.get(parent_run_id, ("", "", {})), (metadata or {}).get("langgraph_checkpoint_ns", "")
         self.scopes[run_id] = scope if task == scope[0] else (task, "", {})
         if task != scope[0] and self.at_breakpoint:
             raise GraphInterrupt
+        if task != scope[0] and parent_run_id in self.scopes:
+            self.parents.add(f"{scope[0]}{scope[1]}/")
+            self.check_retry(task)
+        elif any(tag.startswith("retry:attempt:") for tag in options.get("tags") or ()):  # from with_retry
+            self.check_retry(scope[0] + scope[1])
         return bool(task != scope[0])
 
     def on_chain_start(self, *args: Any, **options: Any) -> Any:
         if self.enter(*args, **options):
             concurrent.futures.wait(self.writing.copy())
             self.check()
+
+    def on_chain_error(self, error: BaseException, *, run_id: Any, **_: Any) -> None:
+        self.errors["".join(self.scopes[run_id][:2])] = error
 
     def on_tool_start(self, serialized: Any, input_str: str, *, run_id: Any, **options: Any) -> None:
         self.check()
@@ -334,10 +377,24 @@ class _Run(BaseCallbackHandler):
         if call_id and calls.setdefault(call, arguments) != arguments:
             self.fail(Defect(f"two calls of the tool {serialized['name']} have one id; give each call its own id"))
         self.scopes[run_id] = task, call, calls
+        self.check_retry(task + call)
+        scratchpad = ensure_config()["configurable"].get("__pregel_scratchpad")
+        is_plain = any(id in task for id in self.plain_tasks)  # Plain LangGraph may have numbered its subgraphs.
+        if call_id and scratchpad and not is_plain and not isinstance(old := scratchpad.subgraph_counter, partial):
+            object.__setattr__(scratchpad, "subgraph_counter", partial(self.number_subgraph, old))
+
+    def current_scope(self) -> tuple[str, str, dict[str, str]]:
+        return self.scopes.get(getattr(ensure_config()["callbacks"], "parent_run_id", None), ("", "", {}))
+
+    def number_subgraph(self, counter: Callable[[], int]) -> int:
+        """Numbers a subgraph by its tool call. LangGraph's counter depends on the order of a node's parallel tools."""
+        task, call, _ = self.current_scope()
+        return digest(f"{call}:{next(self.counters.setdefault(task + call, itertools.count()))}") if call else counter()
 
     def on_tool_error(self, error: BaseException, *, run_id: Any, **_: Any) -> None:
         task, call, calls = self.scopes[run_id]
         calls.pop(call, None)  # A retry inside the node gets the same key.
+        self.on_chain_error(error, run_id=run_id)
         if isinstance(error, ValidationError) and task + call in self.used_keys and not is_invalid_resume(error):
             self.fail(error)  # ToolNode would report invalid arguments, and the model would repeat the effect.
 
@@ -345,6 +402,9 @@ class _Run(BaseCallbackHandler):
         """Hides the writes with which an earlier attempt has applied the Command, so that it takes effect once."""
         if (namespace := config["configurable"].get("checkpoint_ns")) and ":" not in namespace:
             self.fail(Defect("a retry could skip a subgraph with checkpointer=True; remove that argument"))
+        if saved and namespace and saved.metadata["source"] == "update":  # Its node has started, and gets new keys.
+            with self.write():
+                self.park(f"was edited in a subgraph of the node {namespace.split(':')[0]}", _SKIP_ADVICE)
         if saved and namespace and saved.metadata.get("lc_tool_call_id") != config["metadata"].get("lc_tool_call_id"):
             self.fail(Failure("the parallel tools of a node have started their subgraphs in another order"))
         if saved and namespace and hasattr(loop := sys._getframe(2).f_locals.get("self"), "specs"):
@@ -414,17 +474,21 @@ class _GuardedSaver(BaseCheckpointSaver[Any]):
             self.check_parent(config, await super().aget_tuple(merge_configs(config, _LATEST)))
             return await super().aput(config, checkpoint, metadata, new_versions)
 
-    def without_partial_output(self, writes: Any) -> Any:
-        """If a node's router fails, LangGraph stores the node's output. A retry would then end the graph there."""
+    def to_store(self, writes: Any, task_id: str) -> Any:
+        """Marks an unhandled Terminal. Drops the output of a node whose router fails, or a retry would end there."""
+        kind, error = writes[-1] if writes else (None, None)
+        is_final = isinstance(error, Terminal) and not isinstance(error, Defect | Rejected)  # These stall the call.
+        if kind == ERROR and is_final and any(task_id in key for key in self.run.used_keys.copy()):
+            return [(ERROR, f"{self.run.terminal_prefix} {error!r}")]
         return list(writes)[next((index for index, write in enumerate(writes) if write[0] == ERROR), 0) :]
 
     def put_writes(self, config: RunnableConfig, writes: Any, task_id: str, task_path: str = "") -> None:
         with self.run.write():
-            super().put_writes(config, self.without_partial_output(writes), task_id, task_path)
+            super().put_writes(config, self.to_store(writes, task_id), task_id, task_path)
 
     async def aput_writes(self, config: RunnableConfig, writes: Any, task_id: str, task_path: str = "") -> None:
         with self.run.write():
-            await super().aput_writes(config, self.without_partial_output(writes), task_id, task_path)
+            await super().aput_writes(config, self.to_store(writes, task_id), task_id, task_path)
 
 
 class _GraphAttempt:
@@ -443,9 +507,8 @@ class _GraphAttempt:
 
     @property
     def idempotency_key(self) -> str:
-        config = ensure_config()
-        task, call, _ = self.run.scopes.get(getattr(config["callbacks"], "parent_run_id", None), ("", "", {}))
-        checkpoints = set(config["configurable"].get("checkpoint_map", {}).values())
+        task, call, _ = self.run.current_scope()
+        checkpoints = set(ensure_config()["configurable"].get("checkpoint_map", {}).values())
         if not (task and checkpoints and checkpoints <= self.run.stored):  # A task's id depends on these checkpoints.
             advice = "let each subgraph and tool inherit the checkpointer and the config"
             self.run.fail(Defect(f"this code has no stored checkpoint, so a retry would change its key; {advice}"))
