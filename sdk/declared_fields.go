@@ -207,6 +207,9 @@ func (c *Context) checkInputFields(input string, t reflect.Type, decodeErr error
 		problem = compared.loss()
 	case decodeErr != nil && changes.incompatible:
 		problem = fmt.Sprintf("%v; accept the old input, or roll back", decodeErr)
+	case len(compared.newer) > 0:
+		c.warnOfInput("this code ignores the field " + listNames(compared.newer) + ", which another version reads")
+		return
 	default:
 		return
 	}
@@ -214,7 +217,12 @@ func (c *Context) checkInputFields(input string, t reflect.Type, decodeErr error
 		c.inputMismatch = true
 		c.machine.Mismatch(problem)
 	}
-	declared.warning.Do(func() {
+	c.warnOfInput(problem)
+}
+
+// warnOfInput logs one warning for each function.
+func (c *Context) warnOfInput(problem string) {
+	c.code.inputFields.warning.Do(func() {
 		c.log.Warn("a function may lose a field of its input", "function", c.code.name, "execution", c.execution, "reason", problem)
 	})
 }

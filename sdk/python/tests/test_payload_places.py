@@ -321,6 +321,24 @@ def test_outdated_worker_declines_a_new_parameter(client: pawl.Client, name: str
     assert [task.attempt for task in continued.tasks() if task.ref == old.name] == [1]
 
 
+def test_start_may_have_a_removed_field(client: pawl.Client, name: str, caplog: pytest.LogCaptureFixture) -> None:
+    @pawl.durable(name=name)
+    def plain(total: int) -> int:
+        return total
+
+    @pawl.durable(name=name)
+    def with_coupon(total: int, coupon: int = 0) -> int:
+        return total - coupon
+
+    for code in plain, with_coupon:
+        with deployed(client, code):
+            pass
+    with deployed(client, plain):
+        assert client.start(plain, 500).result(timeout=DEADLINE) == 500
+        assert client.start(with_coupon, 500, 100).result(timeout=DEADLINE) == 500
+    assert "this code ignores the field coupon" in caplog.text
+
+
 def test_rollback_of_a_whole_program_keeps_a_new_input_field(client: pawl.Client, name: str) -> None:
     @pawl.step(name=f"{name}_bill")
     def old_bill(total: int) -> int:

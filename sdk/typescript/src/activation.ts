@@ -256,17 +256,22 @@ export class Activation extends Machine {
     if (!fieldOrigins) return false
     const history = forwardOnly ? historyIn(fieldOrigins) : ''
     const problem =
-      renamedInput(text, target.input, history) ??
+      renamedInput(text, target.input, history, (ignored) => this.warnOfInput(ignored)) ??
       inputProblem(text, target.input, fieldOrigins, error, forwardOnly, history !== '')
     if (!problem) return false
     if (this.exactInput) {
       this.inputMismatch = true
       this.stall(problem, 'mismatch')
-    } else if (this.logger !== silent && !warnedOfInput.has(this.target)) {
-      warnedOfInput.add(this.target)
-      scope.run(undefined, () => this.logger.warn(`pawl: function ${this.target.name}: ${problem}`))
+    } else {
+      this.warnOfInput(problem)
     }
     return this.inputMismatch
+  }
+
+  private warnOfInput(problem: string): void {
+    if (this.logger === silent || warnedOfInput.has(this.target)) return
+    warnedOfInput.add(this.target)
+    scope.run(undefined, () => this.logger.warn(`pawl: function ${this.target.name}: ${problem}`))
   }
 
   /** Returns the ending for an input that does not fit its schema, or stalls if the schema may be wrong. */

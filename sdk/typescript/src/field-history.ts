@@ -44,10 +44,18 @@ export function renamedFields(text: string, format: Format, history: string, own
   return compare(text, format, history, owns, decode)?.rename
 }
 
-/** Explains why the input of a function was written for other fields. */
-export function renamedInput(text: string, format: Format, history: string): string | undefined {
+/** Explains why the input of a function was written for other fields. It warns of fields that the function may drop. */
+export function renamedInput(
+  text: string,
+  format: Format,
+  history: string,
+  warn: (problem: string) => void,
+): string | undefined {
   const found = compare(text, format, history, true, decodeInput)
   if (found?.rename) return `the input was written for other code: ${found.rename}`
+  if (found?.history.acceptsLoss && found.newer.size > 0) {
+    warn(`this code ignores the field ${listNames(found.newer)}, which another version reads`)
+  }
   return found && describeLoss(found)
 }
 

@@ -98,12 +98,25 @@ test('an outdated worker declines a new field of an input', async (t) => {
   const newer = pricing(WithCoupon)
   await site.deploy(pricing(Original))
   await site.deploy(newer)
-  await site.deploy(pricing(Original))
-  assert.equal(await site.client.run(newer, { ...stored, coupon: 0 }), stored.total)
+  await site.deploy(pawl.step('unrelated', () => {}))
+  const plain = await site.client.start(newer, { ...stored, coupon: 0 })
   const accepted = await site.client.start(newer, { ...stored, coupon: 100 })
+  await site.deploy(pricing(Original))
+  assert.equal(await plain.result(), stored.total)
   await untilStall(accepted, /newer code has written the argument coupon/)
   await resolveWhenIdle(accepted, '$function', 'again')
   assert.equal(await accepted.result(), stored.total)
+})
+
+test('a start may have a field that the deployed code has removed', async (t) => {
+  const site = await Site.open(t)
+  const pricing = (input: z.ZodType<Quote>) => pawl.durableFn('pricing', { input }, async ({ total }) => total)
+  const removed = pricing(WithCoupon)
+  for (const code of [pricing(Original), removed]) await (await site.serve([code])).stop()
+  await site.serve([pricing(Original)], { logger: site.logger })
+  await site.skip('1s')
+  assert.equal(await site.client.run(removed, { ...stored, coupon: 100 }), stored.total)
+  assert.match(site.logger.lines.join(), /this code ignores the field coupon/)
 })
 
 test('an outdated worker declines a new argument', async (t) => {

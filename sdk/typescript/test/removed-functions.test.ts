@@ -5,6 +5,7 @@ import { create } from '../dist/esm/declarations.js'
 import * as pawl from '../dist/esm/index.js'
 import { spec } from '../dist/esm/spec.js'
 import { Site } from './releases.js'
+import { until } from './support.js'
 
 test('check finds the open executions of a deleted forward-only function', async (t) => {
   const site = await Site.open(t)
@@ -25,6 +26,7 @@ test('check finds the open executions of a deleted forward-only function', async
   assert.deepEqual(await pawl.check({ client, logger, serve: [order, refund] }), [])
 
   await site.serve([undeclared('invoice'), undeclared('reminder'), undeclared('receipt')])
+  await until(async () => (await client.api.workers.list({})).workers.length === 3)
   assert.deepEqual(await pawl.check({ client, logger }), [])
   assert.match(logger.lines.splice(0).join(), /invoice .*continue only if another program serves them/)
 

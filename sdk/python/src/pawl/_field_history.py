@@ -1,7 +1,7 @@
 """Compares a payload of a forward-only function with the history of its type. See docs/internals/renamed-fields.md."""
 
 import json
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from functools import lru_cache
 from typing import Any
 
@@ -131,8 +131,13 @@ def history_in(origins: str) -> str:
     return split_object(origins).get("history", "")
 
 
-def input_problem(signature: Signature, text: str, origins: str, forward_only: bool) -> str:
-    """Explains why the input of a function was written for other parameters, or returns the empty string."""
+def input_problem(
+    signature: Signature, text: str, origins: str, forward_only: bool, warn: Callable[[str], None] | None = None
+) -> str:
+    """Explains why the input of a function was written for other parameters, or returns the empty string.
+
+    `warn` receives a description of the fields that the function may drop.
+    """
     encoded = history_in(origins) if forward_only else ""
     if encoded and (history := parse_history(encoded, signature.input, True)).may_apply_to(text):
         members = {name: value for name, value in split_object(text).items() if name not in METADATA_NAMES}
@@ -141,6 +146,8 @@ def input_problem(signature: Signature, text: str, origins: str, forward_only: b
             return f"the input was written for other code: {problem}"
         if problem := found.loss():
             return problem
+        if found.newer and warn:
+            warn(f"this code ignores the field {list_names(found.newer)}, which another version reads")
     return origins_problem(signature, text, origins, forward_only, finds_renames=not encoded)
 
 

@@ -161,12 +161,12 @@ class Invocation:
         input, is_method = machine.input, code.entity is not None
         if is_method:
             input, self.entity_key = split_key(input)
-        if (origins := self.field_origins) and (
-            problem := input_problem(code.signature, input, origins, machine.forward_only)
-        ):
-            if machine.strict or machine.matcher.exact_state:
-                machine.abort(branch, problem, mismatch=True)
-            _warn_of_old_input(code.name, problem)
+        if origins := self.field_origins:
+            warn = functools.partial(_warn_of_old_input, code.name)
+            if problem := input_problem(code.signature, input, origins, machine.forward_only, warn):
+                if machine.strict or machine.matcher.exact_state:
+                    machine.abort(branch, problem, mismatch=True)
+                warn(problem)
         try:
             arguments = decode_input(branch, code.signature, input)
         except PayloadError as error:

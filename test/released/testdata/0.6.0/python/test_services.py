@@ -1,4 +1,4 @@
-"""Services of 0.6.0 that rely on the build of a remote retry, on workers that remove triggers, and on uncompensated remote calls."""
+"""Services of 0.6.0 that rely on the build of a remote retry, removed triggers and uncompensated remote calls."""
 
 import contextlib
 import os
