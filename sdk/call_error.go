@@ -50,8 +50,8 @@ type CallError struct {
 	Type, Message string
 	Data          json.RawMessage
 	// EarlierError is empty unless a keyed call has received the error of an earlier execution with its key. It then names
-	// that execution, and the calls that prevent a new attempt.
-	EarlierError string
+	// that execution, and the calls that prevent a new attempt. It is not encoded, so it cannot change the arguments of a call.
+	EarlierError string `json:"-"`
 
 	kind    apiv1.CallKind
 	outcome apiv1.RecordedCall_Outcome

@@ -44,7 +44,7 @@ func (f Finding) String() string {
 // A removed call is a finding if the replay stalls, and a warning if only a later call would stall.
 //
 // If ds is empty, Check also reports the open executions of the forward-only functions that the program has deleted.
-// It only logs a warning if another program may serve such a function.
+// It only logs a warning unless the function belongs to a named application, because another program may take it over.
 //
 // The client's logger gets a warning for each function whose behaviour depends on Rules or MessageOrder, but that
 // does not set the option.

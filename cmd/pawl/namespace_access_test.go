@@ -83,8 +83,8 @@ func TestRemovalOfAccessSeesAllNamespaces(t *testing.T) {
 
 	d.loginAs("carol", "login $url --ca-file $ca --no-browser --context carol")
 	d.wantWithout("grant list -o json", "payments")
-	for _, line := range []string{"token revoke", "token revoke --dry-run", "token list"} {
-		d.want(cli.ExitRefused, line+" --subject user:sso/carol", "valid in all namespaces", "pawl ungrant")
+	for line, code := range map[string]int{"token revoke": cli.ExitNotFound, "token revoke --dry-run": cli.ExitNotFound, "token list": 0} {
+		d.want(code, line+" --subject user:sso/carol", "valid in all namespaces", "pawl ungrant")
 	}
 	staging, err := d.cluster.Dial(pawl.WithToken(savedToken(t, "carol")), pawl.WithNamespace("staging"))
 	if err == nil {
@@ -94,7 +94,7 @@ func TestRemovalOfAccessSeesAllNamespaces(t *testing.T) {
 		t.Errorf("got %v from RevokeToken, want the reason", err)
 	}
 	d.want(0, "context use root")
-	d.want(cli.ExitRefused, "token revoke --subject account:billing/mailer", "belong to the namespace billing")
+	d.want(cli.ExitNotFound, "token revoke --subject account:billing/mailer", "belong to the namespace billing")
 	d.wantWithout("token revoke --subject user:sso/carol", "covers only")
 	d.want(cli.ExitUnauthenticated, "whoami --context carol")
 

@@ -120,7 +120,7 @@ func TestDeletedFunctionOfABuildIsFound(t *testing.T) {
 	}
 	f.must(code)
 	f.must(&command.PromoteBuild{Build: "shop/1", Percent: 100})
-	if got, _ := deploy.RemovedFunctions(f.a, command.Program{Functions: []string{"cart", "checkout"}}, nil); fmt.Sprint(got) != "[refund]" {
+	if _, got := deploy.RemovedFunctions(f.a, command.Program{Functions: []string{"cart", "checkout"}}, nil); fmt.Sprint(got) != "[refund]" {
 		t.Errorf("got %q, want refund", got)
 	}
 }

@@ -387,12 +387,14 @@ func TestRemovedListsOnlyTheFunctionsOfTheSameProgram(t *testing.T) {
 	named := func(name string) pawl.Declaration {
 		return pawl.NewDurable(name, func(*pawl.Context, int) (int, error) { return 0, nil })
 	}
+	s.deployed(named("library"), named("ticket"), named("reply"))
+	s.opts = []pawl.WorkerOption{pawl.WithBuild("shop")}
 	s.deployed(named("order_a"), named("order_b"), named("order_c"), named("library"))
-	s.deployed(named("library"), named("ticket"))
 	for functions, want := range map[string]string{
 		"order_a order_b library order_d": "[order_c] []",
 		"order_a order_b order_c":         "[] [library]", // The other program serves it.
-		"library ticket":                  "[] []",
+		"library ticket reply":            "[] []",
+		"library ticket":                  "[] [reply]", // A new program may take it over.
 		"library mail sms":                "[] []",
 	} {
 		resp, err := s.Client.Functions().Removed(s.ctx, &apiv1.ListRemovedFunctionsRequest{Functions: strings.Fields(functions)})

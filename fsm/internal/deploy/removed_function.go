@@ -10,7 +10,8 @@ import (
 )
 
 // RemovedFunctions returns the forward-only functions that the deployed version of some code serves, and that the code
-// lacks. A function is in uncertain instead of removed if another program may serve it.
+// lacks. A function is in uncertain instead of removed if another program may serve its open executions. That includes a
+// program that has not started yet, unless the executions belong to a named application.
 //
 // The deployed version is the most similar current build, recorded program or element of connected. Unchanged code
 // therefore lacks nothing, even if it serves only a part of its application.
@@ -26,8 +27,9 @@ func RemovedFunctions(s *state.State, code command.Program, connected []command.
 		if slices.Contains(own, n) || !isForwardOnly(s, name) {
 			continue
 		}
+		declarers, _ := s.Declarers.Get(n)
 		// Code that shares only steps with the deployed version may be a new program that will run next to it.
-		if !sharesFunction(deployed, own) || slices.ContainsFunc(others, func(p []state.CodeName) bool { return slices.Contains(p, n) }) {
+		if len(declarers.Private) != 1 || !sharesFunction(deployed, own) || slices.ContainsFunc(others, func(p []state.CodeName) bool { return slices.Contains(p, n) }) {
 			uncertain = append(uncertain, name)
 		} else {
 			removed = append(removed, name)

@@ -651,7 +651,7 @@ def test_check_finds_a_deleted_function_of_the_same_program(client: pawl.Client,
         return main
 
     kept, deleted, foreign = [declare("a"), declare("b")], declare("c"), declare("other")
-    with deployed(client, *kept, deleted), deployed(client, foreign):
+    with deployed(client, *kept, deleted, build=name), deployed(client, foreign):
         executions = [client.start(function) for function in (kept[0], deleted, foreign)]
         for execution in executions:
             until_call(execution, "go")
@@ -663,7 +663,7 @@ def test_check_finds_a_deleted_function_of_the_same_program(client: pawl.Client,
             execution.terminate()
 
 
-def test_check_warns_of_a_function_that_has_moved(
+def test_check_only_warns_if_an_unnamed_program_is_split(
     client: pawl.Client, name: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     def declare(suffix: str) -> Any:
@@ -674,7 +674,7 @@ def test_check_warns_of_a_function_that_has_moved(
         return main
 
     moved = declare("moved")
-    with deployed(client, declare("a"), declare("b"), moved), deployed(client, moved, declare("x"), declare("y")):
+    with deployed(client, declare("a"), declare("b"), moved):
         until_call(execution := client.start(moved), "go")
         _targets._declared.clear()
         kept = [declare("a"), declare("b")]

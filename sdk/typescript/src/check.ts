@@ -53,7 +53,7 @@ export interface CheckOptions extends CallOptions {
  * A removed call is a finding if the replay stalls, and a warning if only a later call would stall.
  *
  * Without the option `serve`, it also lists the open executions of forward-only functions that the program has deleted.
- * It only logs a warning if another program may serve such a function.
+ * It only logs a warning unless the function belongs to a named application, because another program may take it over.
  *
  * For each entity type, it reads up to 10,000 stored states, and the open calls of methods that are not declared.
  * A problem that a working deployment can have is a warning, unless the entity is strict or has a state version.

@@ -14,7 +14,7 @@ test('check finds the open executions of a deleted forward-only function', async
   const refund = pawl.durableFn('refund', () => {})
   // Unlike pawl.durableFn, create does not add a function to the declarations of the process.
   const undeclared = (name: string) => create({ ...order[spec], name })
-  await site.serve([order, refund, undeclared('invoice')])
+  await site.serve([order, refund, undeclared('invoice')], { build: 'shop' })
   await site.serve([undeclared('ticket')])
   const { id } = await client.start(pawl.remoteFn('invoice'), null)
   await client.start(pawl.remoteFn('ticket'), null)

@@ -121,7 +121,7 @@ func (x *accessService) IssueToken(ctx context.Context, req *apiv1.IssueTokenReq
 // ListTokens returns tokens and logins, newest first.
 func (x *accessService) ListTokens(ctx context.Context, req *apiv1.ListTokensRequest) (*apiv1.ListTokensResponse, error) {
 	namespace := gate.NamespaceNameOf(ctx)
-	if err := cmp.Or(checkSubjectFilter(req.Subject), checkTokenOwner(access.Subject(req.Subject), namespace)); err != nil {
+	if err := checkSubjectFilter(req.Subject); err != nil {
 		return nil, wire.ReadError(err)
 	}
 	subject := access.Subject(req.Subject).Absolute(namespace).Relative(namespace)
@@ -129,7 +129,7 @@ func (x *accessService) ListTokens(ctx context.Context, req *apiv1.ListTokensReq
 	if err != nil {
 		return nil, err
 	}
-	resp, now := &apiv1.ListTokensResponse{}, x.node.Gate.Now()
+	resp, now := &apiv1.ListTokensResponse{Warning: describeTokenOwner(access.Subject(req.Subject), namespace)}, x.node.Gate.Now()
 	for i := range rs.Tokens {
 		if t := &rs.Tokens[i]; req.Subject == "" || t.Subject == subject {
 			resp.Tokens = append(resp.Tokens, tokenMessage(t, now))
@@ -149,19 +149,19 @@ func (x *accessService) RevokeToken(ctx context.Context, req *apiv1.RevokeTokenR
 		return nil, wire.ChangeError(wire.BadField("id", "must be the 16 hexadecimal digits that follow "+access.TokenPrefix+" in the token"))
 	}
 	if namespace := gate.NamespaceNameOf(ctx); namespace != fsm.DefaultNamespaceName { // The default namespace can revoke any token.
-		if err := checkTokenOwner(access.Subject(req.Subject), namespace); err != nil {
-			return nil, wire.ChangeError(err)
+		if problem := describeTokenOwner(access.Subject(req.Subject), namespace); problem != "" {
+			return nil, wire.ChangeError(&fsm.Rejection{Code: fsm.NotFound, Message: problem})
 		}
 	}
 	return reduceAccess(ctx, x.node, req.RequestId, &fsm.RevokeTokens{ID: id, Subject: access.Subject(req.Subject)})
 }
 
-// checkTokenOwner refuses a subject whose tokens another namespace manages. An empty result would wrongly suggest that
-// the subject has no access.
-func checkTokenOwner(subject access.Subject, namespace string) error {
+// describeTokenOwner returns "" unless another namespace manages the tokens of a subject. An empty result alone would
+// wrongly suggest that the subject has no access.
+func describeTokenOwner(subject access.Subject, namespace string) string {
 	owner := subject.Absolute(namespace).AccountNamespace()
 	if kind := subject.Kind(); owner == namespace || kind != access.KindUser && kind != access.KindAccount {
-		return nil
+		return ""
 	}
 	problem := "the tokens of " + string(subject) + " belong to the namespace " + owner + ", and can be listed or revoked only there"
 	if subject.Kind() == access.KindUser {
@@ -170,7 +170,7 @@ func checkTokenOwner(subject access.Subject, namespace string) error {
 	if owner == fsm.DefaultNamespaceName {
 		problem += "; to end its access to " + namespace + " now, remove its roles there with `pawl ungrant ROLE SUBJECT`, and check those of its groups"
 	}
-	return &fsm.Rejection{Code: fsm.Conflict, Field: "subject", Message: wire.ValidText(problem)}
+	return wire.ValidText(problem)
 }
 
 // tokenMessage describes a token at a time. It omits the hash.

@@ -191,7 +191,7 @@ export interface Token { id?: string; subject?: string; description?: string; gr
 export interface IssueTokenRequest { account?: string; description?: string; ttlSeconds?: string; noExpiry?: boolean; }
 export interface IssueTokenResponse { secret?: string; token?: Token; conductorSecret?: string; position?: string; }
 export interface ListTokensRequest { subject?: string; }
-export interface ListTokensResponse { tokens?: Token[]; }
+export interface ListTokensResponse { tokens?: Token[]; warning?: string; }
 export interface RevokeTokenRequest { id?: string; subject?: string; requestId?: string; }
 export interface Role { name?: string; description?: string; permissions?: string[]; builtIn?: boolean; takesPatterns?: boolean; }
 export interface PutRoleRequest { name?: string; description?: string; permissions?: string[]; requestId?: string; }

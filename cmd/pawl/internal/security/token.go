@@ -1,6 +1,7 @@
 package security
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -86,6 +87,7 @@ func newTokenList(g *cli.Globals) *cobra.Command {
 				if err != nil {
 					return err
 				}
+				cli.PrintWarning(cmd, res)
 				if g.JSON() {
 					return cli.PrintJSON(cmd, res)
 				}
@@ -169,7 +171,7 @@ func selectTokens(ctx context.Context, c *pawl.Client, prefix, subject string) (
 	}
 	switch {
 	case len(matches) == 0 && subject != "":
-		return nil, "", cli.Refusalf("not_found", "%s has no token", subject)
+		return nil, "", cli.Refusalf("not_found", "%s", cmp.Or(res.Warning, subject+" has no token"))
 	case len(matches) == 0:
 		return nil, "", cli.Refusalf("not_found", "no token id starts with %q", prefix)
 	case subject != "":

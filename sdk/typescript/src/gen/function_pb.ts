@@ -889,7 +889,7 @@ export const ListRemovedFunctionsRequestSchema: GenMessage<ListRemovedFunctionsR
  */
 export type ListRemovedFunctionsResponse = Message<"pawl.api.v1.ListRemovedFunctionsResponse"> & {
   /**
-   * The removed functions that no other program declares.
+   * The removed functions of a named application that no other program declares.
    *
    * @generated from field: repeated string functions = 1;
    */

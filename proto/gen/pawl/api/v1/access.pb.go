@@ -1395,8 +1395,10 @@ func (x *ListTokensRequest) GetSubject() string {
 }
 
 type ListTokensResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tokens        []*Token               `protobuf:"bytes,1,rep,name=tokens,proto3" json:"tokens,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Tokens []*Token               `protobuf:"bytes,1,rep,name=tokens,proto3" json:"tokens,omitempty"`
+	// Set if another namespace manages the tokens of the subject.
+	Warning       string `protobuf:"bytes,2,opt,name=warning,proto3" json:"warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1436,6 +1438,13 @@ func (x *ListTokensResponse) GetTokens() []*Token {
 		return x.Tokens
 	}
 	return nil
+}
+
+func (x *ListTokensResponse) GetWarning() string {
+	if x != nil {
+		return x.Warning
+	}
+	return ""
 }
 
 type RevokeTokenRequest struct {
@@ -2916,9 +2925,10 @@ const file_pawl_api_v1_access_proto_rawDesc = "" +
 	"\x10conductor_secret\x18\x03 \x01(\tR\x0fconductorSecret\x12\x1a\n" +
 	"\bposition\x18\x04 \x01(\tR\bposition\"-\n" +
 	"\x11ListTokensRequest\x12\x18\n" +
-	"\asubject\x18\x01 \x01(\tR\asubject\"@\n" +
+	"\asubject\x18\x01 \x01(\tR\asubject\"Z\n" +
 	"\x12ListTokensResponse\x12*\n" +
-	"\x06tokens\x18\x01 \x03(\v2\x12.pawl.api.v1.TokenR\x06tokens\"]\n" +
+	"\x06tokens\x18\x01 \x03(\v2\x12.pawl.api.v1.TokenR\x06tokens\x12\x18\n" +
+	"\awarning\x18\x02 \x01(\tR\awarning\"]\n" +
 	"\x12RevokeTokenRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x1d\n" +

@@ -1946,7 +1946,7 @@ func (x *ListRemovedFunctionsRequest) GetSteps() []string {
 
 type ListRemovedFunctionsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The removed functions that no other program declares.
+	// The removed functions of a named application that no other program declares.
 	Functions []string `protobuf:"bytes,1,rep,name=functions,proto3" json:"functions,omitempty"`
 	// The removed functions that another program may serve.
 	Uncertain     []string `protobuf:"bytes,2,rep,name=uncertain,proto3" json:"uncertain,omitempty"`

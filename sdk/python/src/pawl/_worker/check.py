@@ -68,7 +68,7 @@ def check(*declarations: Declaration | type, query: str = "", client: Client | N
     system clock. A removed call is a finding if the replay stalls, and a warning if only a later call would stall.
 
     Without declarations, it also reports the open executions of deleted forward-only functions. It only logs a
-    warning if another program may serve such a function.
+    warning unless the function belongs to a named application, because another program may take it over.
 
     For each entity type, it reads up to 10,000 stored states, and the open calls of methods that are not declared.
     A problem that a working deployment can have is a warning, unless the entity is strict or has a state version.
