@@ -28,6 +28,8 @@ type health struct {
 	lanes atomic.Pointer[[]*lane] // nil until the worker has registered
 
 	wasConnected atomic.Bool // a node has responded on a lane that is not secondary
+	// lastRefusal is the last inconclusive error. Run returns it if the worker stops before it has been connected.
+	lastRefusal atomic.Pointer[error]
 }
 
 // serveHealth answers probes until stop is called. It does nothing if the worker has no health address.

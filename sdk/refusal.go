@@ -53,6 +53,7 @@ func (r *refusals) tolerate(err error) bool {
 		return false
 	}
 	r.warn(err)
+	r.health.lastRefusal.Store(&err)
 	return true
 }
 

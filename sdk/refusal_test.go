@@ -181,6 +181,19 @@ func TestStartingWorkerOutlastsABriefFaultOfThePath(t *testing.T) {
 	}
 }
 
+func TestWorkerThatStopsBeforeItsFirstConnectionReturnsTheFault(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		n := newFaultyNode(t, newNetwork(), "a:1")
+		c := n.dial(t)
+		n.inject(transientFaults["tls_required"])
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if err := newFunctionWorker(c).Run(ctx); err == nil || fault(err).Code != codeTLSRequired {
+			t.Errorf("got %v, want %s", err, codeTLSRequired)
+		}
+	})
+}
+
 // The task type has its own lane, which can poll. That must not hide the function's error.
 func TestStartingWorkerStopsIfThePathStaysOnHTTP1(t *testing.T) {
 	bubble(t, func(t *testing.T) {

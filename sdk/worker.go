@@ -325,7 +325,7 @@ func (w *Worker) add(h *handler) {
 // leases expire.
 // It also returns an error if a declaration is invalid, or needs a newer cluster (errors.ErrUnsupported).
 // Run retries the errors of a proxy or of a single address. If the worker has never been connected, Run returns such
-// an error after five seconds. After a restart of "pawl dev", Run abandons its tasks and serves the new cluster.
+// an error after five seconds, or when ctx ends. After a restart of "pawl dev", Run abandons its tasks and serves the new cluster.
 //
 // If the cluster refuses the worker's credential, Run cancels the handlers and returns
 // ErrUnauthenticated or ErrPermissionDenied. With a token file, a token function or a client
@@ -354,6 +354,9 @@ func (w *Worker) Run(ctx context.Context) error {
 	}
 	for _, h := range w.handlers {
 		h.log.flush()
+	}
+	if refusal := w.health.lastRefusal.Load(); err == nil && refusal != nil && !w.health.wasConnected.Load() {
+		err = *refusal
 	}
 	if err != nil {
 		return fmt.Errorf("run worker: %w", err)

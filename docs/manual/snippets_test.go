@@ -91,6 +91,7 @@ func functionsWithoutSnippet(t *testing.T) map[string]bool {
 
 // homonyms lists the words that a page uses for something other than the SDK function with that name.
 var homonyms = map[string][]string{
+	"agents.md":       {"task"},                // a decorator of LangGraph
 	"compensation.md": {"Canceled", "message"}, // an error and its field
 	"mcp.md":          {"entityKey"},           // an argument of a tool
 	"requests.md":     {"Canceled"},

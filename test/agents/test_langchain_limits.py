@@ -30,12 +30,14 @@ from mcp.types import Tool
 from pydantic import BaseModel, Field
 
 import pawl
+from pawl._agents import records
 from pawl._agents.steps import warn_once
 from pawl.langchain import ExecutionSaver, create_agent, steps
 from pawl.testing import Sandbox
 
 PROMPT, THREAD = {"messages": "Help"}, {"configurable": {"thread_id": "1"}}
 APPROVE = Command(resume={"decisions": [{"type": "approve"}]})
+LARGE = json.dumps([{"note": "x" * 5_500_000}], indent=1)
 scenario: dict[str, Any] = {}
 plain = create_plain_agent(langchain_model())
 
@@ -201,7 +203,13 @@ def test_a_result_keeps_its_text_and_its_hidden_fields(sandbox: Sandbox) -> None
     model.play(call("card"), "done")
     (run := start(sandbox, lambda: history(desk))).result()
     (output,) = (task.output["output"] for task in run.tasks() if task.name.endswith(".tool.card"))
-    assert (output, model.tool_results()) == ({"holder": "Ann"}, ["holder='Ann'"])
+    assert (output, model.tool_results()) == ("***", ["holder='Ann'"])
+
+
+@pytest.mark.parametrize("text", [LARGE, '[{"a":' * 150 + "1" + "}]" * 150], ids=["large", "deep"])
+def test_json_text_that_is_too_large_or_deep_to_parse_is_masked(text: str) -> None:
+    record = records.text_record(text, arrays=True)
+    assert (record["output"], records.recorded_text(record) == text) == ("***", True)
 
 
 def test_the_shell_middleware_is_refused_in_a_function(sandbox: Sandbox) -> None:

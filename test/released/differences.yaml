@@ -479,6 +479,13 @@
     - {programs: [0.6.0 manual/agents/test_agent_errors.py], test: test_a_retry_follows_an_overlong_context, output: waits for an operator}
 
 - kind: accepted
+  guide: Lets LangChain's `handle_validation_error`
+  change: A validation error from a tool's body is a failed attempt, unless the tool declares it.
+  corrects: The model saw an error that had followed a payment, and paid again. The manual said that such an error waits.
+  failures:
+    - {programs: [0.6.0 manual/agents/test_langchain_tools.py], test: "test_a_handler_gets_a_validation_error_from_the_body[undeclared]", output: ValidationError}
+
+- kind: accepted
   guide: Runs an agent again after a timeout
   change: A new run stalls before it repeats a tool call whose outcome the previous run has not received.
   corrects: The repeat had a new idempotency key, so it paid twice.

@@ -247,6 +247,7 @@ def test_an_earlier_error_is_explained_and_a_confirmed_verdict_clears_it(caplog)
             pay_account.options(key="march")()
         except pawl.StepFailed as error:
             pawl.sleep(1)
+            assert "earlier_error" not in vars(error)
             return [error.message, error.type, str(error), error.earlier_error]
         return []
 

@@ -95,6 +95,13 @@ def test_a_lasting_fault_stops_a_starting_worker(cluster, monkeypatch, fault, me
         new_worker(proxy)[0].run()
 
 
+def test_a_worker_that_stops_before_its_first_connection_raises_the_fault(cluster, monkeypatch, errors):
+    monkeypatch.setattr(worker_module, "_START_SECONDS", DEADLINE)
+    is_reported = pytest.raises(pawl.ClusterError, match="is not a Pawl node")
+    with faulty_proxy(cluster.address, "404") as proxy, is_reported, new_worker(proxy)[0]:
+        eventually(lambda: errors)
+
+
 def test_a_lasting_denial_by_a_proxy_stops_a_worker_that_had_a_stream(cluster, monkeypatch):
     monkeypatch.setattr(worker_module, "_CREDENTIAL_SECONDS", 0.1)
     with Relay(cluster.address) as relay, faulty_proxy(cluster.address, "401") as proxy:

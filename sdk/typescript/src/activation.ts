@@ -9,6 +9,7 @@ import {
   Canceled,
   describeError,
   Dropped,
+  earlierErrors,
   findCause,
   isCanceled,
   messageOf,
@@ -428,7 +429,7 @@ function failure(error: unknown): FailedEnding {
 export function checkOutcome(record: CallRecord): void {
   if (record.outcome === Outcome.COMPLETED) return
   const error = errorOf(record)
-  if (record.earlierError) Object.defineProperty(error, 'earlierError', { value: record.earlierError, writable: true })
+  if (record.earlierError) earlierErrors.set(error, record.earlierError)
   throw error
 }
 

@@ -91,7 +91,9 @@ export class CallError extends Failure {
    * Empty, unless a call with a key has received the error of an earlier execution with that key. The text then names
    * that execution, and the calls that prevent a new attempt.
    */
-  declare readonly earlierError: string
+  get earlierError(): string {
+    return earlierErrors.get(this) ?? ''
+  }
 
   constructor(
     /** The call's reference name, such as charge__2. */
@@ -107,8 +109,8 @@ export class CallError extends Failure {
   }
 }
 
-// The property is not enumerable, so the JSON and the copies of an error stay the same.
-Object.defineProperty(CallError.prototype, 'earlierError', { value: '', writable: true, configurable: true })
+/** @internal These texts are not own properties, because a function may pass those of an error to a call. */
+export const earlierErrors = new WeakMap<object, string>()
 
 /** A step, task or child has no attempt left. */
 export class StepFailed extends CallError {}

@@ -71,6 +71,7 @@ test('an item gets the earlier error until an operator confirms that its read ha
   assert.deepEqual([first?.earlierError, warnings()], ['', []])
   assert.deepEqual(await kit.run(batch, undefined), ['b'])
   assert.match(errors[0]?.earlierError ?? '', /undeclared_read/)
+  assert.ok(!Object.hasOwn(errors[0] ?? {}, 'earlierError'))
   assert.deepEqual([String(errors[0]), { ...errors[0] }, warnings().length], [String(first), { ...first }, 1])
 
   const child = await kit.client.find(pawl.remoteFn('blocked_settle'), 'march/b')

@@ -117,3 +117,10 @@ test('an address that is not a Pawl node stops a starting worker', async (t) => 
   const { worker } = startWorker(t, { address: (await startErrorPage(t, 404)).address })
   await assert.rejects(worker.stopped, { code: 'unimplemented', message: /not a Pawl node/ })
 })
+
+test('a worker that stops before its first connection rejects with the fault', async (t) => {
+  const page = await startErrorPage(t, 404)
+  const { worker, runsUntil } = startWorker(t, { address: page.address })
+  await runsUntil(() => page.requests >= 3)
+  await assert.rejects(worker.stop(), { code: 'unimplemented', message: /not a Pawl node/ })
+})

@@ -86,12 +86,10 @@ class CallError(PawlError):
         message: The message of the original error.
         data: The data of a `Failure`, or None.
         remaining_effects: The effects of the unsuccessful entity methods among the child and its descendants.
-        earlier_error: Set if a child with a key did not run, because this is the error of an earlier execution with
-            that key. The text names that execution, and the calls that prevent a new attempt.
     """
 
     remaining_effects: tuple[RemainingEffect, ...] = ()
-    earlier_error: str = ""
+    _earlier_error = ""  # It is private, because a function may pass the public members of vars(error) to a call.
     _outcome = "failed"
     _entry = 0  # the position of the failure in the journal
     _decided = False  # The call has not set on_error, so in a forward-only execution the failure is terminal.
@@ -103,6 +101,14 @@ class CallError(PawlError):
         self.type = type
         self.message = message
         self.data = data
+
+    @property
+    def earlier_error(self) -> str:
+        """Set if a child with a key did not run, because this is the error of an earlier execution with that key.
+
+        The text names that execution, and the calls that prevent a new attempt.
+        """
+        return self._earlier_error
 
     def __str__(self) -> str:
         return f"{self.ref} {self._outcome}" + (f": {self.message}" if self.message else "")

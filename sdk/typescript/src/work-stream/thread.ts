@@ -40,6 +40,7 @@ let registered = false
 let wasRegistered = false
 let wasConnected = config.wasConnected ?? false
 let inconclusiveAt: number | undefined
+let lastInconclusive: PawlError | undefined
 let deniedAt: number | undefined
 let conflictAt: number | undefined
 
@@ -66,7 +67,7 @@ async function run(): Promise<void> {
     } catch (thrown) {
       error = thrown
     }
-    if (workStream.drained.aborted) return
+    if (workStream.drained.aborted) break
     const lasted = performance.now() - began
     if (lasted > acceptedMillis) deniedAt = inconclusiveAt = undefined
     if (lasted > closeMillis) {
@@ -78,6 +79,7 @@ async function run(): Promise<void> {
     if (config.registration.build || config.registration.application) registered = false
     await pause(backoff.next())
   }
+  if (lastInconclusive && !wasConnected) throw lastInconclusive
 }
 
 async function register(): Promise<void> {
@@ -130,6 +132,7 @@ function tolerate(error: unknown): PawlError {
     if (performance.now() - conflictAt > enableMillis) throw error
   } else if (denied || fatalCodes.has(error.code) || (!registered && !error.temporary)) {
     deniedAt = undefined
+    lastInconclusive = error
     inconclusiveAt ??= performance.now()
     if (!inconclusive || (!wasConnected && performance.now() - inconclusiveAt > startMillis)) throw error
   }

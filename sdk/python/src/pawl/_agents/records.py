@@ -11,12 +11,13 @@ from pawl._agents.steps import AgentSteps, Record
 from pawl._calls import invocation_of
 from pawl._context import NEEDS_IN_FUNCTION, inside_function_tool
 from pawl._errors import DefectAfterEffect, Terminal
-from pawl._payload import MASKED_KEY, decoder_of, digest_value, encode, to_json
+from pawl._payload import MASKED_KEY, MASKED_VALUE, MAX_PAYLOAD, decoder_of, digest_value, encode, to_json
 from pawl._replay.future import enter, invoke
 from pawl._replay.records import COMPLETED, OPEN, STEP, Call
 
 _CODE_BLOCK = re.compile(r"(.*?```\w*\s*)(\{.*\})(\s*```.*)", re.DOTALL)
 _MARKDOWN = "$markdown"  # the text before a JSON object, the object, and the text after it
+_MAX_LEVELS = 127  # A payload has at most 128 levels, and a step's output wraps its result.
 
 
 def prompt_hash(user_messages: Iterable[str]) -> str:
@@ -72,7 +73,24 @@ def text_record(output: Any, arrays: bool) -> Record:
     if (parsed := _map_text(output, parse)) == output:
         return {"output": output}
     original = {} if _map_text(parsed, format_object) == output else {MASKED_KEY: {"output": output}}
-    return {"output": parsed, "jsonText": True, **original}
+    record = {"output": parsed, "jsonText": True, **original}
+    return record if _fits(record) else masked_record(output)
+
+
+def masked_record(output: Any) -> Record:
+    """Stores a result that only the model sees. With jsonText, Pawl 0.4 also reads the masked copy."""
+    return {"output": json.loads(MASKED_VALUE), "jsonText": True, MASKED_KEY: {"output": output}}
+
+
+def _fits(record: Record) -> bool:
+    """Reports whether a parsed result and its copy are within the limits of a payload."""
+    level: list[Any] = [record]
+    for _ in range(_MAX_LEVELS):
+        containers = [item.values() if isinstance(item, dict) else item for item in level]
+        if not (level := [item for items in containers for item in items if isinstance(item, dict | list)]):
+            text = json.dumps(record, ensure_ascii=False, separators=(",", ":"), default=str)
+            return len(text.encode(errors="replace")) <= MAX_PAYLOAD
+    return False
 
 
 def recorded_text(record: Record) -> Any:

@@ -28,7 +28,7 @@ def call_error(record: Record) -> CallError:
     error._decided = record.outcome != TIMED_OUT and call is not None and not call.raise_errors
     error.remaining_effects = remaining_effects(record.output)
     if record.earlier_error:
-        error.earlier_error = record.earlier_error
+        error._earlier_error = record.earlier_error
     return error
 
 

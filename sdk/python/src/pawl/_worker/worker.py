@@ -310,6 +310,7 @@ class Service:
         self._serving: asyncio.Task[None]
         self._stopping = asyncio.Event()
         self._refused_since = self._inconclusive_since = 0.0
+        self._start_error: ClusterError | None = None  # the last inconclusive error
         self._was_connected = False  # Unlike WorkStream.connected, it outlasts a restart.
         self.ended = channel.engine.submit(self._run())
 
@@ -371,6 +372,9 @@ class Service:
                 await asyncio.wait([self._serving, stopping], return_when=asyncio.FIRST_COMPLETED)
             if self._serving.done() and not self._serving.cancelled():
                 self._serving.result()
+            if self._start_error is not None and not self._was_connected:
+                self._start_error.definite = True
+                raise self._start_error
             await self._shut_down()
         finally:
             if health is not None:
@@ -475,7 +479,7 @@ class Service:
             await self._channel.reload_credentials(force=True)
             self._refused_since = self._refused_since or time.monotonic()
             return time.monotonic() - self._refused_since < _CREDENTIAL_SECONDS
-        self._inconclusive_since = self._inconclusive_since or time.monotonic()
+        self._start_error, self._inconclusive_since = error, self._inconclusive_since or time.monotonic()
         return inconclusive and (self._was_connected or time.monotonic() - self._inconclusive_since < _START_SECONDS)
 
 

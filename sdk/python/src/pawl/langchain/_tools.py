@@ -5,7 +5,6 @@ import contextvars
 import copy
 import functools
 import inspect
-import json
 import sys
 from collections import Counter
 from collections.abc import Callable, Coroutine, Iterator
@@ -46,7 +45,6 @@ from pawl._agents.tool_step import as_coroutine_function, call_tool_step, receiv
 from pawl._context import IN_FUNCTION_CAVEAT, NEEDS_IN_FUNCTION
 from pawl._errors import DefectAfterEffect, Failure, Terminal
 from pawl._in_function import declared_errors_of, in_function
-from pawl._payload import MASKED_KEY, MASKED_VALUE, to_json
 from pawl._replay.langgraph import inside_agent
 from pawl._targets import Target
 from pawl.langchain._run import Run, active_run, task_of
@@ -285,16 +283,12 @@ class _ObservedBody:
             raise
 
     def record(self, content: Any) -> Record:
-        """Stores a result that the framework has converted with str as JSON, so that maskedFields applies to it."""
+        """Masks a result that the framework has converted to its repr, because maskedFields cannot apply to it."""
         record, result = records.text_record(content, arrays=True), self._result
         is_repr = type(result).__str__ in (object.__str__, BaseModel.__str__) and not isinstance(result, SCALARS)
         if "jsonText" in record or not (is_repr and content == str(result)):
             return record
-        try:  # A field with repr=False stays hidden.
-            output = json.loads(to_json(result), object_hook=lambda o: {k: v for k, v in o.items() if k in content})
-        except Exception:  # A serializer may raise anything.
-            output = json.loads(MASKED_VALUE)
-        return {"output": output, "jsonText": True, MASKED_KEY: {"output": content}}
+        return records.masked_record(content)
 
 
 @functools.cache

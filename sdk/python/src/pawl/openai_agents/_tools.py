@@ -19,6 +19,7 @@ from pawl._agents.context import ContextSnapshot
 from pawl._agents.exact_types import apply_tags, find_tags
 from pawl._agents.object_details import parts_of
 from pawl._agents.records import (
+    masked_record,
     parse_object,
     recorded_text,
     start_function_tool,
@@ -42,7 +43,7 @@ from pawl._agents.tool_errors import declared_errors, error_record, reaches_fram
 from pawl._agents.tool_step import as_coroutine_function, call_tool_step
 from pawl._errors import PayloadError
 from pawl._in_function import declared_errors_of
-from pawl._payload import MASKED_KEY, MASKED_VALUE, Decoder, decoder_of, to_json
+from pawl._payload import Decoder, decoder_of, to_json
 from pawl._replay.future import enter
 from pawl._targets import Target
 from pawl.openai_agents._framework import agent_of, is_built_by_framework
@@ -198,8 +199,7 @@ class _DurableTool:
                 return {"output": _plain_rows(output)}
         if isinstance(output, SCALARS) or type(output).__str__ not in _DEFAULT_STR:
             return {"output": str(output)}
-        # A repr may contain masked fields. With jsonText, Pawl 0.4 also reads the masked copy.
-        return {"output": json.loads(MASKED_VALUE), "jsonText": True, MASKED_KEY: {"output": str(output)}}
+        return masked_record(str(output))  # A repr may contain masked fields.
 
     def _result_decoder(self) -> Decoder:
         try:
