@@ -45,6 +45,15 @@ func TestCallbackTimeoutStandsStillWhileItsURLCannotBeSent(t *testing.T) {
 		"undispatched": func(f durableRun) { f.tick(50 * oneHour) },
 		"retrying":     func(f durableRun) { f.keepsFailing("send", 20); f.retries() },
 		"parked":       func(f durableRun) { f.keepsFailing("send", 1); f.tick(50 * oneHour); f.retries() },
+		"failed in a paused execution": func(f durableRun) {
+			first, second := f.mustPoll("send"), f.mustPoll("send2")
+			f.must(&command.PauseExecution{Exec: f.id})
+			f.must(&command.FailTask{Task: first.Task, Lease: first.Lease, Reason: "down"})
+			f.must(&command.FailTask{Task: second.Task, Lease: second.Lease, Reason: "down"})
+			f.tick(50 * oneHour)
+			f.must(&command.ResumeExecution{Exec: f.id})
+			f.retries()
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newDurableRun(t)

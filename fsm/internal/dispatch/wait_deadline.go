@@ -29,14 +29,14 @@ func WaitDeadline(s *state.State, t *state.Task) (at types.Millis, sender *state
 	original, counted := at, types.Millis(0) // The time up to counted has been added to at.
 	for _, id := range s.CallOf(t).Call.Received().Senders {
 		last := s.NewestAttemptOf(e, id)
-		from, to := max(counted, s.TaskAt(e, id).FirstScheduled), endOfSendDelay(s, last)
+		from, to := max(counted, s.TaskAt(e, id).FirstScheduled), endOfSendDelay(s, e, last)
 		if from >= at {
 			break
 		}
 		if to > from {
 			at, counted = at+to-from, to
 		}
-		if last.Open() && (last.Retry > 0 || last.Place != state.PlaceLeased) {
+		if awaitsRetry(s, e, last) || last.Open() && (last.Retry > 0 || last.Place != state.PlaceLeased) {
 			return max(at, s.Now+min(max((at-original)/8, minRecheckDelay), maxRecheckDelay)), last
 		}
 	}
@@ -47,12 +47,20 @@ func WaitDeadline(s *state.State, t *state.Task) (at types.Millis, sender *state
 }
 
 // endOfSendDelay returns the time until which the call of t has been undispatched, retrying or parked.
-func endOfSendDelay(s *state.State, t *state.Task) types.Millis {
+func endOfSendDelay(s *state.State, e *state.Execution, t *state.Task) types.Millis {
 	switch {
+	case awaitsRetry(s, e, t):
+		return s.Now
 	case t.Retry == 0 && t.Start != 0 && (t.Place == state.PlaceLeased || !t.Open()):
 		return t.Start
 	case t.Open():
 		return s.Now
 	}
 	return t.End
+}
+
+// awaitsRetry reports whether t has failed without ending its call. A paused execution creates the next attempt only when
+// it is resumed.
+func awaitsRetry(s *state.State, e *state.Execution, t *state.Task) bool {
+	return state.IsPendingFailure(t) && state.OutcomeOf(e, &s.CallOf(t).Call, t) == state.CallOpen
 }
