@@ -25,7 +25,7 @@ const (
 
 	// namespaceLookupTimeout limits how long an unavailable cluster can delay the first log line of a worker.
 	namespaceLookupTimeout = time.Second
-	procedurePrefix  = "/pawl.api.v1."
+	procedurePrefix        = "/pawl.api.v1."
 	// quotaField is the Error.Field of a start that the quota of the namespace has refused.
 	quotaField = "max_open"
 )

@@ -1,4 +1,4 @@
-"""The SDK may use only the public names of the agent frameworks."""
+"""The SDK may use only the public names of the agent frameworks, and the hooks that its documentation lists."""
 
 import ast
 import importlib
@@ -17,11 +17,12 @@ DOCUMENTED = {
     "agents.items.TResponseStreamEvent",
     "agents.tool_context.ToolContext",
     "langchain_core.exceptions.ModelRefusalError",
+    "langchain_core.messages.ai.add_usage",
     "langchain_core.runnables.config.merge_configs",
     "langgraph.checkpoint.base.BaseCheckpointSaver",
     "langgraph.checkpoint.memory.InMemorySaver",
     # These constants are part of the stored format, and separately released checkpointers import them.
-    *(f"langgraph.checkpoint.serde.types.{name}" for name in ("ERROR", "INTERRUPT", "RESUME")),
+    *(f"langgraph.checkpoint.serde.types.{name}" for name in ("ERROR", "INTERRUPT", "RESUME", "TASKS")),
     "langgraph.store.base.SearchItem",
     "langgraph.store.memory.InMemoryStore",
     "pydantic_ai.exceptions",
@@ -30,6 +31,11 @@ DOCUMENTED = {
     "pydantic_ai.models.Model",
     "pydantic_ai.models.StreamedResponse",
     "pydantic_ai.models.wrapper.WrapperModel",
+}
+# docs/internals/agents.md gives the reason for each of these hooks, which are not public.
+HOOKS = {
+    "langchain": {"_run", "_arun", "_MCPToolError"},  # A subclass of BaseTool implements the first two.
+    "langgraph": {"_getframe"},
 }
 PRIVATE = re.compile(r"(\w+\.)*_[a-zA-Z][\w.]*")
 
@@ -42,12 +48,12 @@ def is_exported(module, name):
 
 def violations(source):
     nodes = list(ast.walk(ast.parse(source)))
-    own = {node.name for node in nodes if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)}
+    own = {node.name for node in nodes if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef)}
     stored = (node for node in nodes if isinstance(node, ast.Attribute) and isinstance(node.ctx, ast.Store))
     own |= {node.attr for node in stored if ast.unparse(node.value) == "self"}
     own |= set(re.findall(r'vars\(self\)\["(\w+)"\] =', source))
     own.add("_asdict")  # a public method of the named tuples that a tool can return
-    own |= {"_replace", "_checkpoint", "_ended"}  # a named tuple's method, and two fields of Pawl's Attempt
+    own |= {"_replace", "_checkpoint", "_ended", "_key_readers"}  # a named tuple's method, and fields of Pawl's Attempt
     for node in nodes:
         match node:
             case ast.ImportFrom(module=module) if module.partition(".")[0] in FRAMEWORKS:
@@ -66,7 +72,7 @@ def violations(source):
 def test_an_adapter_uses_only_public_names(adapter):
     files = list((PACKAGE / adapter).glob("*.py"))
     assert files
-    assert [f"{file.name}: {name}" for file in files for name in violations(file.read_text("utf-8"))] == []
+    assert {name for file in files for name in violations(file.read_text("utf-8"))} == HOOKS.get(adapter, set())
 
 
 def test_the_sdk_names_no_internals_of_anyio():
