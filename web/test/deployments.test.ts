@@ -17,8 +17,8 @@ import {
   test,
 } from './rig'
 
-// The first test needs a server without builds, and other tests must not see these builds.
-test.use({ flags: '--example=false --nodes=1' })
+// Files with equal flags share a server. This file needs its own, where no other program owns its names.
+test.use({ flags: '--log-level=error --example=false --nodes=1' })
 
 const python = join(import.meta.dirname, '../../sdk/python/.venv/bin/python')
 const cleanups: (() => unknown)[] = []

@@ -127,6 +127,7 @@ test('a stale dialog and its copied command do not resolve the next round', asyn
   await dialog.getByLabel('Supply a result').check()
   const reason = `paid by "O'Neil" $(echo twice)`
   await fill(dialog, { Result: '"tx-1"', Reason: reason })
+  await expect(button(dialog, 'Resolve')).toBeEnabled() // The dry run must not see the second round.
   const line = await copiedCommand(dialog)
   pawl.shell(line)
   const secondRound = { input: '{"month":2}', parkedCalls: 1 }
