@@ -20,6 +20,8 @@ const (
 	breakerOpenTime = time.Second
 	// deploymentInterval is the time that one version gets to resolve a stall before the driver tries the other.
 	deploymentInterval = 2 * time.Second
+	// mixedDeployments is the number of deployments after which the driver gives up on a history that two versions wrote.
+	mixedDeployments = 6
 )
 
 // next removes and returns the first pending disturbance at a point.
@@ -107,7 +109,8 @@ func (r *run) cancel(ctx context.Context, d disturbance) error {
 	return nil
 }
 
-// resolveStall deploys the two versions in turn, because one of them must fit. A forced cancellation needs neither.
+// resolveStall deploys the two versions in turn, because one of them must fit. A forced cancellation needs neither. It
+// also ends an execution in which each of two mixed versions has recorded a call that the other does not make.
 func (r *run) resolveStall(ctx context.Context, x *apiv1.Execution) {
 	if r.resolveWithKeys(ctx, x) {
 		return
@@ -123,6 +126,11 @@ func (r *run) resolveStall(ctx context.Context, x *apiv1.Execution) {
 	r.deployed, r.taken["stall"] = time.Now(), 1
 	r.reach(ctx, "stall")
 	if r.taken["force"] > 0 && r.taken["retry"]+r.taken["rerun"]+r.taken["restart"] == 0 {
+		return
+	}
+	if r.stallDeployments++; r.stallDeployments > mixedDeployments && r.taken["mix"] > 0 && strings.Contains(x.StallReason, "the recorded call") {
+		r.stallDeployments, r.pending = 0, append(r.pending, disturbance{action: "force", at: "stall"})
+		r.reach(ctx, "stall")
 		return
 	}
 	v := 1 - r.versions[0]

@@ -58,8 +58,10 @@ type run struct {
 	// calls lists the bank's requests in order.
 	calls                         []call
 	started, progressed, deployed time.Time
-	history                       []string
-	err                           error
+	// stallDeployments counts the deployments with which the driver has tried to end a stall.
+	stallDeployments int
+	history          []string
+	err              error
 }
 
 // call is a request and the length of the ledger at its arrival.

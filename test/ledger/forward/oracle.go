@@ -192,7 +192,11 @@ func checkHistory(old, now *execution) error {
 		return nil
 	}
 	for _, t := range old.tasks {
-		if t.Status == apiv1.Task_COMPLETED && t.Ref != "$function" && now.task(t.Id).GetStatus() != t.Status {
+		// A callback whose body the code has not received is dropped with its function, and is then listed.
+		isUnread := slices.ContainsFunc(now.UncertainCalls, func(c *apiv1.UncertainCall) bool {
+			return c.Kind == apiv1.UncertainCall_UNREAD_CALLBACK && c.TaskId == t.Id
+		})
+		if t.Status == apiv1.Task_COMPLETED && t.Ref != "$function" && !isUnread && now.task(t.Id).GetStatus() != t.Status {
 			return violated("rewritten history", "%s has lost its completed call %s", old.Id, t.Ref)
 		}
 	}
