@@ -45,7 +45,7 @@ var (
 		return []release{p.release(p.fix)}
 	}}
 	restore = edit{"restore", regexp.MustCompile(`restore (?:them|the arguments)`), eitherRelease}
-	serve   = edit{"serve", regexp.MustCompile(`No worker is polling`), eitherRelease}
+	serve   = edit{"serve", regexp.MustCompile(`No worker is polling|Serve "\w+" there until`), eitherRelease}
 
 	// printedCommand matches a command in backticks or on its own line.
 	printedCommand = regexp.MustCompile("(?m)(?:`|^ +)(pawl [^`\n]+)")

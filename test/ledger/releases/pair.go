@@ -82,7 +82,7 @@ var pairs = [...]pair{
 	{change: moveStep, hasBilling: true, harmless: true},
 	{change: "reorder-steps", edits: []edit{addGuard, deployNewer}},
 	{change: "remove-argument", edits: []edit{restore}},
-	{change: "replace-step", guarded: true, harmless: true, edits: []edit{dropReplaced, deployNewer, serve}},
+	{change: "replace-step", guarded: true, harmless: true, edits: []edit{dropReplaced, deployNewer, serve, guardRollback}},
 	{change: "rename-signal", breaksSenders: true, edits: []edit{declareBoth, restore}},
 	{change: "add-default-argument", harmless: true, edits: []edit{restore}},
 	{change: "rename-argument", service: billing, hasBilling: true, breaksSenders: true, edits: []edit{declareBoth}},
