@@ -1,5 +1,5 @@
 import v8 from 'node:v8'
-import { Canceled, findCause, StepFailed } from '../errors.js'
+import { Canceled, findCause } from '../errors.js'
 import { Branch, currentBranch } from './branch.js'
 import { LazySet } from './lazy.js'
 import type { Machine } from './machine.js'
@@ -26,7 +26,7 @@ export class Rejections {
 
   /** Watches the turn if a failed call has caused the error that the code is about to receive. */
   watchFailure(error: unknown): void {
-    if (findCause(error, StepFailed)) this.watchTurn()
+    if (this.machine.batchFailures.mayReportFailure(error)) this.watchTurn()
   }
 
   /** Watches a turn that throws a call's error. A promise that the last microtask of the turn rejects has no handler. */
@@ -52,7 +52,7 @@ export class Rejections {
     for (const promise of this.latest.splice(0)) {
       promise.catch((error: unknown) => {
         if (findCause(error, Canceled)) this.addPromise(promise, error)
-        else if (!madeCall && findCause(error, StepFailed)) this.addFailure(promise, error)
+        else if (!madeCall && this.machine.batchFailures.mayReportFailure(error)) this.addFailure(promise, error)
       })
     }
     return true
