@@ -8,6 +8,9 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
+// Now returns cluster time, as this node knows it.
+func (n *Node) Now() fsm.Millis { return n.parts.Clock.Now() }
+
 // StreamWorkers returns the names of the workers that have an open stream to this node.
 func (n *Node) StreamWorkers() (names []string) {
 	for _, w := range n.sched.Workers() {

@@ -1,6 +1,7 @@
 package testcluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,6 +22,19 @@ const (
 )
 
 func (c *Cluster) now() time.Time { return time.Now().Add(c.skipped()) }
+
+// time returns cluster time, or the nodes' clock if no node runs. The two can differ by hours, because the leader's rate
+// of slewing also applies to a jump.
+func (c *Cluster) time() time.Time {
+	n := c.Newest()
+	if i := c.currentLeader(); i >= 0 {
+		n = cmp.Or(c.Nodes[i].Server(), n)
+	}
+	if n == nil {
+		return c.now()
+	}
+	return time.UnixMilli(int64(n.Now()))
+}
 
 func (c *Cluster) skipped() time.Duration { return time.Duration(c.ahead.Load()) }
 

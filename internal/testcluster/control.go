@@ -123,8 +123,7 @@ func (s *Control) state(context.Context, url.Values) (any, error) {
 	return map[string]any{"leader": leader, "entry": nodeName(s.Entry), "nodes": nodes, "time": s.time()}, nil
 }
 
-// time returns the nodes' clock, which cluster time follows.
-func (s *Control) time() string { return s.cluster.now().UTC().Format("2006-01-02T15:04:05.000Z") }
+func (s *Control) time() string { return s.cluster.time().UTC().Format("2006-01-02T15:04:05.000Z") }
 
 func (s *Control) skip(ctx context.Context, query url.Values) (any, error) {
 	by, timeout, err := skipParameters(query)
