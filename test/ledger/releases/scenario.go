@@ -131,6 +131,7 @@ var scripts = map[string]scenario{
 	"fix-misses-remote-retry":  script("fix-remote-step", pinned, false, plan{before: paid, after: ended, ending: ship}),
 	"moved-step-loses-refund":  script("move-step", restart, false, plan{after: paid, ending: cancel}),
 
+	"removed-step":             script("remove-step", restart, false, plan{before: paid, after: ended, ending: ship}),
 	"drain-moves-remote-retry": script("fix-remote-step", drained, false, plan{before: paid, after: ended, ending: ship}),
 	"moved-step-with-builds":   script("move-step", pinned, false, plan{before: paid, after: paid, ending: cancel}, plan{after: paid, ending: cancel}),
 	"named-retry":              namedRetry,

@@ -73,17 +73,19 @@ class SkippedRecords:
         waiting = self.waiting_branch(record)
         for call in effects:
             moved = call.kind in CHILDREN or (record.kind in CHILDREN and bool(call.strict))
-            replaced = record.kind in (STEP, call.kind) and (record.entry or sys.maxsize) > call.position
+            in_place = (record.entry or sys.maxsize) > call.position
+            replaced = in_place and record.kind in (STEP, call.kind)
             if not (self.strict_function or moved or replaced):
                 continue
             if encloses(waiting, call.address) or (moved and self._reached.get(waiting, 0) > record.id):
                 subject = "the strict function" if self.strict_function else "the function"
+                advice = f'guard the change with pawl.since, or add dropped=["{record.name}"] to the function if'
+                removal = f"{advice} that call was removed and no other call does its work"
                 raise Stall(
                     f"{subject} makes the new call {call.ref}, but has not used the recorded call {record.ref}, whose "
                     "effect it may repeat; ",
-                    f'guard the change with pawl.since, or add dropped=["{record.name}"] to the function if both '
-                    "should take effect",
-                    guard_advice(record, self.false_guard),
+                    f"{advice} both should take effect",
+                    guard_advice(record, self.false_guard) if in_place or self.false_guard else removal,
                 )
 
     def _verify_resumed(self, skipped: Record, resumed: Sequence[tuple[Record, Call]]) -> None:
