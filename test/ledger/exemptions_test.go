@@ -4,6 +4,7 @@ package ledger_test
 
 import (
 	"slices"
+	"strings"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
@@ -161,7 +162,14 @@ func (e *evidence) mayNeedKeys() bool {
 	ambiguous := func(n *node) bool {
 		return sharesKey(n) || n.Op == "repeat" || n.Kind == "equal" && len(n.find(losableRace))+len(n.find(is("catch"))) > 0
 	}
-	return e.strict && len(e.program.find(ambiguous)) > 0
+	return e.strict && len(e.program.find(ambiguous))+len(e.program.find(e.raceMayClaimEqualCalls)) > 0
+}
+
+// raceMayClaimEqualCalls reports whether a node runs async helpers with equal calls and a native race. The SDK cannot see
+// which helper has made a call, so the race also claims the calls of the other helpers.
+func (e *evidence) raceMayClaimEqualCalls(n *node) bool {
+	isEqual := func(n *node) bool { return n.Kind == "equal" }
+	return e.sharesBranches && is("all", "each")(n) && n.Form%6 >= 3 && len(n.find(isEqual)) > 0 && len(n.find(is("select"))) > 0
 }
 
 // mayAskAboutRepeats reports whether a retry has continued past calls that a new call could repeat with other arguments.
@@ -192,4 +200,10 @@ func (e *evidence) breakerWasOpen() bool {
 		}
 	}
 	return e.taken["breaker"] > 0 && e.taken["recover"] <= openings*int(2*breakerOpenTime/pollInterval)
+}
+
+// mayCancelProbes reports whether a half-open circuit breaker can refuse one branch, whose failure then cancels the probe.
+func (e *evidence) mayCancelProbes() bool {
+	return e.taken["breaker"] > 0 && len(e.program.find(concurrent)) > 0 &&
+		strings.Contains(e.executions[e.root].Execution.Reason, "circuit_open")
 }

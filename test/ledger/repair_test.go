@@ -154,7 +154,7 @@ func (r *run) recover(ctx context.Context) bool {
 	if !r.mustBeRepairable() {
 		return false
 	}
-	if r.taken["recover"] >= r.allowedRecoveries() && !r.breakerWasOpen() {
+	if r.taken["recover"] >= r.allowedRecoveries() && !r.breakerWasOpen() && !r.closeBreaker(ctx) {
 		r.fail(violated("incomplete repair", "the execution has failed again, although the bank accepts all payments"))
 		return false
 	}
@@ -164,6 +164,16 @@ func (r *run) recover(ctx context.Context) bool {
 		return false
 	}
 	return true
+}
+
+// closeBreaker closes the scenario's circuit breaker once, if its probes cannot finish. It reports whether it has done so.
+func (r *run) closeBreaker(ctx context.Context) bool {
+	if !r.mayCancelProbes() || r.taken["close breaker"] > 0 {
+		return false
+	}
+	_, err := r.round.client.Policies().Close(ctx, &apiv1.ClosePolicyRequest{Name: "bank", Key: &r.order})
+	r.taken["close breaker"], r.taken["recover"] = 1, 0
+	return r.accepted("close the breaker", err)
 }
 
 // resolveParked resumes, fails or completes a parked call. It resumes a call that has never reached the bank.
