@@ -64,6 +64,7 @@ export class Rejections {
     onAwait(this.machine, promise, () => {
       batchFailures.unread.delete(promise)
       branches.receiveError(branches.current(), error)
+      this.watchTurn() // The error may now end another helper that no code has awaited.
     })
   }
 
