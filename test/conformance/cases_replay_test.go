@@ -176,24 +176,29 @@ func caseF20ManyCalls(r *run) {
 // The SDK's logger is silent during a replay.
 func caseF21Logging(r *run) {
 	const replays = 5
-	r.useStable() // A crash before the next commit repeats a line.
-	script := `["do"`
+	r.useStable() // A crash or a failover before the next commit repeats a line, so all kills occur during the first wait.
+	script := `["do",["log","$TEST start"],["wait","start",0]`
 	for i := range replays {
 		script += fmt.Sprintf(`,["log","$TEST before %[1]d"],["step","a",%[1]d],["log","$TEST after %[1]d"],["wait","go",0]`, i)
 	}
 	x := r.start(script + `,["print","$TEST end"]]`)
-	var want string
+	x.await(1, "signal start OPEN")
+	r.awaitRounds()
+	x.signal("start", "0")
+	want := `signal start COMPLETED {"result":0}` + "\n"
 	for i := range replays {
 		x.replayOnce()
 		want += echoes("a", i, i+1) + `signal go COMPLETED {"result":0}` + "\n"
 	}
 	x.expect(want + `COMPLETED {"result":null}`)
 	r.until("the last line of the log", func() bool { return r.printed(r.name+" end") > 0 })
+	lines := []string{r.name + " start"}
 	for i := range replays {
-		for _, place := range []string{"before", "after"} {
-			if line := fmt.Sprint(r.name, " ", place, " ", i); r.printed(line) != 1 {
-				r.Errorf("the log has %q %d times, want once", line, r.printed(line))
-			}
+		lines = append(lines, fmt.Sprint(r.name, " before ", i), fmt.Sprint(r.name, " after ", i))
+	}
+	for _, line := range lines {
+		if r.printed(line) != 1 {
+			r.Errorf("the log has %q %d times, want once", line, r.printed(line))
 		}
 	}
 }
