@@ -110,7 +110,7 @@ func (r *run) cancel(ctx context.Context, d disturbance) error {
 }
 
 // resolveStall deploys the two versions in turn, because one of them must fit. A forced cancellation needs neither. It
-// also ends an execution in which each of two mixed versions has recorded a call that the other does not make.
+// also ends an execution whose records come from both versions, because of mixed workers or a rerun.
 func (r *run) resolveStall(ctx context.Context, x *apiv1.Execution) {
 	if r.resolveWithKeys(ctx, x) {
 		return
@@ -128,7 +128,8 @@ func (r *run) resolveStall(ctx context.Context, x *apiv1.Execution) {
 	if r.taken["force"] > 0 && r.taken["retry"]+r.taken["rerun"]+r.taken["restart"] == 0 {
 		return
 	}
-	if r.stallDeployments++; r.stallDeployments > mixedDeployments && r.taken["mix"] > 0 && strings.Contains(x.StallReason, "the recorded call") {
+	fitsNeither := r.taken["mix"] > 0 && strings.Contains(x.StallReason, "the recorded call") || r.rerunKeptOldUUID()
+	if r.stallDeployments++; r.stallDeployments > mixedDeployments && fitsNeither {
 		r.stallDeployments, r.pending = 0, append(r.pending, disturbance{action: "force", at: "stall"})
 		r.reach(ctx, "stall")
 		return

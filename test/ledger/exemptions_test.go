@@ -24,7 +24,7 @@ func (e *evidence) mayStall() bool {
 		case e.program.inside(edit.ID, concurrent):
 			return true
 		case edit.Kind == "guard":
-			return !forward
+			return !forward || e.rerunKeptOldUUID()
 		case edit.Kind == "amount" && e.registersEarlyAfter(edit):
 			return true // No replay can tell whether that registration belongs to the edited payment.
 		case edit.Kind == "amount":
@@ -33,6 +33,15 @@ func (e *evidence) mayStall() bool {
 		}
 	}
 	return e.switches > 0
+}
+
+// rerunKeptOldUUID reports whether a rerun has started at a payment on the old side of a guard, after its UUID. The guard
+// ignores that value and becomes true, and a later UUID may then stall.
+func (e *evidence) rerunKeptOldUUID() bool {
+	return e.taken["rerun"] > 0 && slices.ContainsFunc(e.disturbances, func(d disturbance) bool {
+		startsAfterUUID := func(n *node) bool { return n.ID == d.from && n.UUID }
+		return e.program.inside(d.from, func(n *node) bool { return n.Kind == "guard" && n.Body[0].find(startsAfterUUID) != nil })
+	})
 }
 
 // registersEarlyAfter reports whether a payment that can follow an edit registers its refund before its own call.
