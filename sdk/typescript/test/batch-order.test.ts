@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { RecordedCall_Outcome as Outcome } from '../dist/esm/gen/function_pb.js'
 import * as pawl from '../dist/esm/index.js'
-import { Story } from './story.js'
+import { seeded, Story } from './story.js'
 
 type Pay = (item: string) => Promise<unknown>
 
@@ -34,12 +34,6 @@ const shapes: Record<string, (pay: Pay) => Promise<unknown>> = {
       await each(1, 1, () => pay(`${i}`))
       void pawl.spawn(() => Promise.all([pawl.spawn(() => pay(`${i} inner safe`)), pay(`${i} safe`)]))
     }),
-}
-
-/** Returns a generator of integers below a bound. */
-function seeded(seed: number): (bound: number) => number {
-  let state = seed
-  return (bound) => (state = (state * 48_271) % 2_147_483_647) % bound
 }
 
 /** Reopens the failed calls as the server does, and returns their number. */

@@ -82,3 +82,9 @@ export class Story {
     return [...made, ...drops.map((ref) => `-${ref}`), ...interrupts.map((ref) => `!${ref}`), ...end].join(' ')
   }
 }
+
+/** Returns a generator of integers below a bound. */
+export function seeded(seed: number): (bound: number) => number {
+  let state = seed
+  return (bound) => (state = (state * 48_271) % 2_147_483_647) % bound
+}

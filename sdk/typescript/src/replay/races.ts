@@ -46,10 +46,7 @@ function observeAll(method: (items: unknown) => Promise<unknown>, self: unknown,
     watchForBugs(machine, items)
     machine.branches.labelBatch(items)
     const unread = machine.signals.unreadAmong(items)
-    machine.batchFailures.watchAll(items, () => {
-      machine.signals.abandonAll(unread)
-      if (machine.settlement.doomed && !machine.stopped) machine.rejections.watchTurn() // Other members can still fail.
-    })
+    machine.batchFailures.watchAll(items, () => machine.signals.abandonAll(unread))
   }
   return method.call(self, items)
 }

@@ -1,5 +1,5 @@
 import v8 from 'node:v8'
-import { Canceled, findCause } from '../errors.js'
+import { Canceled, findCause, StepFailed } from '../errors.js'
 import { Branch, currentBranch } from './branch.js'
 import { LazySet } from './lazy.js'
 import type { Machine } from './machine.js'
@@ -11,6 +11,10 @@ export class Rejections {
   /** The promises that the latest microtask of the watched turn has settled. */
   private latest: Promise<unknown>[] = []
   private stopWatching: (() => void) | undefined
+  /** The code has received the error of a failed call. An async helper can throw it again in any later turn. */
+  private hasFailure = false
+  /** The current turn throws a call's error. */
+  private throws = false
 
   constructor(private readonly machine: Machine) {}
 
@@ -24,13 +28,20 @@ export class Rejections {
     if (this.machine.cancellation.skippedEffect(branch.value)) this.ended.add(branch)
   }
 
-  /** Watches the turn if a failed call has caused the error that the code is about to receive. */
-  watchFailure(error: unknown): void {
-    if (this.machine.batchFailures.mayReportFailure(error)) this.watchTurn()
+  /** Watches the turn if a failed call has caused the value that the code is about to receive, or an earlier one. */
+  watchFailure(value: unknown): void {
+    if (findCause(value, StepFailed)) this.hasFailure = this.throws = true
+    if (this.hasFailure) this.watch()
   }
 
-  /** Watches a turn that throws a call's error. A promise that the last microtask of the turn rejects has no handler. */
+  /** Watches a turn that throws a call's error. */
   watchTurn(): void {
+    this.throws = true
+    this.watch()
+  }
+
+  /** A promise that the last microtask of a watched turn rejects has no handler. */
+  private watch(): void {
     let newMicrotask = false
     this.stopWatching ??= v8.promiseHooks.createHook({
       before: () => void (newMicrotask = true),
@@ -49,9 +60,11 @@ export class Rejections {
     this.stopWatching()
     this.stopWatching = undefined
     const madeCall = this.machine.created.length > 0 // Such a call may be a fallback.
+    const { throws } = this
+    this.throws = false
     for (const promise of this.latest.splice(0)) {
       promise.catch((error: unknown) => {
-        if (findCause(error, Canceled)) this.addPromise(promise, error)
+        if (throws && findCause(error, Canceled)) this.addPromise(promise, error)
         else if (!madeCall && this.machine.batchFailures.mayReportFailure(error)) this.addFailure(promise, error)
       })
     }
@@ -64,7 +77,6 @@ export class Rejections {
     onAwait(this.machine, promise, () => {
       batchFailures.unread.delete(promise)
       branches.receiveError(branches.current(), error)
-      this.watchTurn() // The error may now end another helper that no code has awaited.
     })
   }
 
