@@ -44,6 +44,10 @@ var longSample = []string{
 	"transport/conductor TokenRouteSucceedsWithoutALeader",
 }
 
+// recordedUpgrade runs in CI and in the gate, which requires every Go test.
+var recordedUpgrade = suite{target: "upgrade-recorded", budget: 40 * seconds, download: "agents-packages typescript-ai-packages", build: "program typescript-sdk-build",
+	goTests: []string{"test/upgrade RecordedFunctions"}}
+
 // ciTests checks every layer once, with a fixed sample.
 var ciTests = []suite{
 	{target: "demo", budget: 30 * seconds, download: "go-packages", build: "program"},
@@ -65,8 +69,7 @@ var ciTests = []suite{
 	{target: "test-others", budget: 3 * minutes, download: "go-packages", build: "test-all-build"},
 	{target: defaultSuite, sample: goTestSample(longSample...), budget: 90 * seconds, download: "go-packages", build: "test-all-build test-tools",
 		goTests: longSample},
-	{target: "upgrade-recorded", budget: 40 * seconds, download: "agents-packages typescript-ai-packages", build: "program typescript-sdk-build",
-		goTests: []string{"test/upgrade RecordedFunctions"}},
+	recordedUpgrade,
 }
 
 // ciLinters has every linter and type checker.
@@ -131,7 +134,8 @@ var compatibility = []suite{
 		otherTests: []string{quickstart + "conductor-python", quickstart + "conductor-typescript", quickstart + "conductor-go", quickstart + "conductor-java/src/test/java"}},
 	{target: "test-pages", budget: 45 * seconds, download: "go-packages", build: "test-tools",
 		goTests: []string{"cmd/pawl ^Test(QuickStarts|Examples)Run$"}, otherTests: []string{quickstart + "go-json"}},
-	{target: "upgrade", budget: 390 * seconds, download: "upgrade-packages", build: "python-sdk-build typescript-sdk-build upgrade-build",
+	recordedUpgrade,
+	{target: "upgrade", budget: 360 * seconds, download: "upgrade-packages", build: "python-sdk-build typescript-sdk-build upgrade-build",
 		goTests: []string{"test/upgrade Upgraded"}, otherTests: []string{"test/upgrade/agents"}},
 	{target: "released", budget: 16 * minutes, download: sdkPackages + " go-packages released-packages", build: sdkBuilds + " released-build",
 		otherTests: []string{"test/released/testdata/*/*", "test/released/testdata/*/go/*"}},
