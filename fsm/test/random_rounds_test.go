@@ -47,7 +47,9 @@ type monthlyCharge struct {
 	mayRepeat bool
 	// pending means that no restart has followed the charge, and listed that a restart has kept its compensation.
 	pending, listed bool
-	refunded        bool
+	// dismissed means that an operator has accepted the charge, so the next continuation finishes its month.
+	dismissed bool
+	refunded  bool
 }
 
 // billing plays the worker, the bank and the operator of one subscription.
@@ -142,7 +144,7 @@ func (b *billing) charge(month int) {
 
 func (b *billing) continueWithNextMonth() {
 	for _, c := range b.charges {
-		c.finished = c.finished || c.pending
+		c.finished = c.finished || c.pending || c.dismissed
 	}
 	b.continued = true
 	b.report(command.AdvanceFunction{Then: command.ThenContinue, OnContinue: b.choice, Payload: monthInput(b.month() + 1)})
@@ -298,7 +300,7 @@ func (b *billing) resolveSome() {
 		case 0:
 			c.Run, named[b.charges[chargeIndex(l.Input)]] = append(c.Run, l.Number), true
 		case 1:
-			c.Dismiss = append(c.Dismiss, l.Number)
+			c.Dismiss, b.charges[chargeIndex(l.Input)].dismissed = append(c.Dismiss, l.Number), true
 			b.seen["dismissal"]++
 		default:
 			kept[l.Number] = string(l.Input)
