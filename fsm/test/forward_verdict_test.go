@@ -9,6 +9,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/internal/explain"
 	"github.com/pawlhq/pawl/fsm/internal/state"
+	"github.com/pawlhq/pawl/fsm/internal/view"
 	"github.com/pawlhq/pawl/fsm/types"
 )
 
@@ -85,6 +86,23 @@ func TestVerdictClearsTheStepThatBlocksARefusedItem(t *testing.T) {
 		kid.load(kid.id)
 		f.wantConflict(&command.ResolveCall{Exec: kid.id, Ref: "pay", Action: command.ResolveNotHappened, Confirmed: true})
 	})
+}
+
+// A second unarchiving would corrupt the manifest, and only on the replicas whose readers hold a view.
+func TestVerdictUnarchivesItsExecutionOnce(t *testing.T) {
+	f := newDurableRun(t)
+	f.archives = true
+	kid := f.isDeclinedAfter(localStep("lookup"))
+	f.ends(command.ThenFail)
+	f.archiveFinished()
+	kid.load(kid.id)
+	verdict := kid.resolution("lookup", command.ResolveNotHappened)
+	verdict.Confirmed = true
+	view.Snapshot(f.a)
+	out := f.apply(&command.Entry{Commands: []*command.Command{{Body: verdict}}})
+	if rej := out.Results[0].Rejection; rej != nil || len(out.Back) != 1 {
+		t.Errorf("got the rejection %v and the unarchived executions %v, want only %s", rej, out.Back, kid.id)
+	}
 }
 
 // withAmount returns a compensated step, and optionally gives it a step key.

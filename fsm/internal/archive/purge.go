@@ -22,6 +22,7 @@ func Purge(s *state.State, e *state.Execution, i state.Item) (again bool) {
 	if function.ReportToParentOrWait(s, e, i) {
 		return true
 	}
+	e, _ = s.Executions.Get(i.Exec) // The steps above may have replaced the record.
 	e = s.Executions.Mut(e)
 	purgeTables(s, e, withExecution)
 	dispatch.DisarmExecution(s, e)

@@ -40,8 +40,8 @@ func ArmTask(s *state.State, t *state.Task) {
 	if t.Due.At != 0 && t.Due.At <= first {
 		return
 	}
-	DisarmTask(s, t)
 	t = s.Tasks.Mut(t)
+	DisarmTask(s, t)
 	if n.Called == def.CallCallback && t.Place == state.PlaceWaiting && t.Ready != 0 { // It must not time out before its next check; see WaitDeadline.
 		t.Ready = max(t.Ready, first)
 	}

@@ -147,9 +147,11 @@ const LoadsAreInvisible = command.Version8
 // Loaded reports whether an execution in State is only a cache of its archived copy.
 func (e *Execution) Loaded() bool { return e.CopyIndex != 0 }
 
-// Changing must be called before a finished execution is changed. It returns the record to use.
+// Changing must be called before a finished execution is changed. It returns the record to use, even if an earlier
+// call has replaced e.
 func (s *State) Changing(e *Execution) *Execution {
 	if e.Loaded() {
+		e, _ = s.Executions.Get(e.ID)
 		e = s.Executions.Mut(e)
 		s.Callbacks.Unarchive(s, e)
 	}
