@@ -320,7 +320,8 @@ func (c *chaos) fence(b command.Body, r command.Result) {
 			}
 		}
 	case *command.FailTask:
-		if t, ok := c.a.Tasks.Get(b.Task); b.CodeMismatch && (!ok || t.DoneLease != b.Lease) {
+		t, ok := c.a.Tasks.Get(b.Task)
+		if stalls := b.CodeMismatch || ok && c.a.ExecOf(t).IsFunctionTask(t); stalls && (!ok || t.DoneLease != b.Lease) {
 			return // the same attempt was requeued
 		}
 	case *command.Signal:

@@ -89,10 +89,11 @@ func noteCaughtSignal(s *state.State, e *state.Execution, t *state.Task, reason 
 }
 
 // OfferUnreadable returns the kept signals of the open wait t to the inbox, and reports whether it had any. The wait takes
-// the oldest. If the code can read that one, the others remain for its later waits.
+// the oldest. The others go to concurrent waits for the same name, or remain for later ones.
 func OfferUnreadable(s *state.State, r *state.Run, t *state.Task) bool {
 	c := &s.CallOf(t).Call
-	if c.Unreadable().Waiting() == 0 || t.Place != state.PlaceWaiting {
+	count, filter := c.Unreadable().Waiting(), c.InboxFilter()
+	if count == 0 || t.Place != state.PlaceWaiting {
 		return false
 	}
 	changeUnreadable(s, t, func(x *state.UnreadableSignals) {
@@ -106,7 +107,11 @@ func OfferUnreadable(s *state.State, r *state.Run, t *state.Task) bool {
 			x.Kept[i].Offered = true
 		}
 	})
-	return flow.TakeSignal(s, r, t)
+	taken := flow.TakeSignal(s, r, t)
+	for range count - 1 {
+		deliverSignal(s, r, filter)
+	}
+	return taken
 }
 
 // OfferDueSignals calls OfferUnreadable if the next offer or the deadline of the wait t has come, and reports whether it did.
