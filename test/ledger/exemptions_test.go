@@ -35,12 +35,12 @@ func (e *evidence) mayStall() bool {
 	return e.switches > 0
 }
 
-// rerunKeptOldUUID reports whether a rerun has started at a payment on the old side of a guard, after its UUID. The guard
-// ignores that value and becomes true, and a later UUID may then stall.
+// rerunKeptOldUUID reports whether a rerun has started at an edited payment, after its UUID. The new code
+// may then make another call in its place, and stall at a later UUID. Even a guard allows that, because it ignores values.
 func (e *evidence) rerunKeptOldUUID() bool {
 	return e.taken["rerun"] > 0 && slices.ContainsFunc(e.disturbances, func(d disturbance) bool {
 		startsAfterUUID := func(n *node) bool { return n.ID == d.from && n.UUID }
-		return e.program.inside(d.from, func(n *node) bool { return n.Kind == "guard" && n.Body[0].find(startsAfterUUID) != nil })
+		return e.program.inside(d.from, func(n *node) bool { return n.Op == "edit" && n.find(startsAfterUUID) != nil })
 	})
 }
 
