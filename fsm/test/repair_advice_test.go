@@ -379,3 +379,45 @@ func TestRerunOfAllLaterCalls(t *testing.T) {
 	f.failNext("pay")
 	wantRejected(t, f.do(&command.RerunExecution{Exec: g.id, Task: types.TaskID{Exec: g.id, Serial: 1}, AllLater: true}), command.Malformed, "applies only to functions")
 }
+
+func TestRerunOfADroppedCallWarnsOfALaterCallOfItsStep(t *testing.T) {
+	for _, tc := range []struct {
+		name, later, key string
+		leased, early    bool
+		warns            bool
+	}{
+		{name: "queued loser", later: "pay", warns: true},
+		{name: "running loser", later: "pay", leased: true, warns: true},
+		{name: "other step", later: "ship"},
+		{name: "step key", later: "pay", key: "second"},
+		{name: "call before the winner", later: "pay", early: true},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			f := newProtocol2Run(t)
+			loser := distinctStep("pay", 1)
+			loser.Local = tc.leased
+			f.record(loser)
+			later := distinctStep(tc.later, 2)
+			later.Key = tc.key
+			if tc.early {
+				f.record(later)
+			}
+			f.completeCall(distinctStep("rival", 2))
+			f.report(command.AdvanceFunction{Drops: []string{"pay__1"}})
+			if !tc.early {
+				f.record(later)
+			}
+			f.must(&command.TerminateExecution{Exec: f.id})
+
+			rerun := f.correction("pay__1", "")
+			if !tc.warns {
+				wantWarning(t, f.dryPlan(rerun))
+				return
+			}
+			wantWarning(t, f.dryPlan(rerun), `stopped waiting for "pay__1"`, `the later call "pay__2"`, "--all-later")
+			wantWarning(t, f.dryPlan(f.correction("pay__1", `{"item":9}`)))
+			rerun.AllLater = true
+			wantWarning(t, f.dryPlan(rerun))
+		})
+	}
+}

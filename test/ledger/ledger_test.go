@@ -55,8 +55,9 @@ var sampledBuildFault = map[string]string{"go": "restore", "python": "kill-leade
 // A change to the generator changes their scenarios, so each fix also needs its own test.
 var regressionSeeds = []uint64{
 	26, 46, 113, 147, 160, 188, 280, 50065, 51475, 200103, 201873,
-	1875, // TypeScript: a failed batch that no code has awaited, and the order of new items after a retry
-	1939, // Python: UUIDs of calls that a failed task group has withdrawn
+	1875,  // TypeScript: a failed batch that no code has awaited, and the order of new items after a retry
+	1939,  // Python: UUIDs of calls that a failed task group has withdrawn
+	90438, // a rerun from the loser of a race
 }
 
 // required lists the actions and outcomes that must occur in a run of the default size. Otherwise a cluster that

@@ -112,6 +112,25 @@ func (x Rerun) DiscardsMessages(h History, response uint32, limit int) (r Result
 	return s.finished(answerOf(signals+requests > 0)), signals, requests
 }
 
+// KeptNamesake returns the id of the first kept call after target that has its kind and name, if that call follows the
+// rerun's entry and neither call has a step key. Otherwise, and after limit calls, it returns 0.
+func (x Rerun) KeptNamesake(h History, target Call, limit int) uint32 {
+	s := scan{limit: limit}
+	for c := range h.Ascend(target.ID + 1) {
+		if target.Key != "" || !s.next(c.ID) {
+			break
+		}
+		if c.Kind != target.Kind || c.Name != target.Name || c.Compensation || x.Deletes(c) {
+			continue
+		}
+		if c.Key == "" && x.follows(c) {
+			return c.ID
+		}
+		break
+	}
+	return 0
+}
+
 // MayApprove reports whether c received a signal or a request after a model's response. response is a journal number,
 // or 0 for no response.
 func (c Call) MayApprove(response uint32) bool {

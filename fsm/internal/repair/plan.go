@@ -310,6 +310,7 @@ func (p *Planner) rerunFunction(e *state.Execution, c *state.Change) {
 	if note != "" {
 		p.Note(note)
 	}
+	p.warnOfMistakenCall(e, c, x)
 	ambiguous := mayMeanAllLater(s, e, s.CallOf(c.From), rerunCommand(c))
 	if p.keyed != nil {
 		p.keyed.rerun = x

@@ -8,6 +8,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/internal/build"
 	"github.com/pawlhq/pawl/fsm/internal/effects"
+	"github.com/pawlhq/pawl/fsm/internal/flow"
 	"github.com/pawlhq/pawl/fsm/internal/function"
 	"github.com/pawlhq/pawl/fsm/internal/state"
 	"github.com/pawlhq/pawl/fsm/types"
@@ -130,6 +131,20 @@ func (p *Planner) warnOfOtherCompensations(c *state.Change) {
 	if n := e.FailedCompensations() - 1; n > 0 {
 		p.Warn(command.Join("the rerun also runs ", state.Plural(n, "other compensation", "other compensations"), ", whose work may still be valid ",
 			"(`pawl execution compensate ", e.ID.String(), " --dry-run` lists them; use its `--run` instead, or first its `--dismiss`)"))
+	}
+}
+
+// warnOfMistakenCall covers a rerun from a dropped call. The replay gives that call the next record of the same step, and
+// cannot take the record back once it has dropped the call again. State does not record whether the drop preceded the
+// later call, so the rerun cannot be refused.
+func (p *Planner) warnOfMistakenCall(e *state.Execution, c *state.Change, x *state.CallRerun) {
+	s, from := p.S, p.S.CallOf(c.From)
+	if !s.Since(command.RepairAdviceIsChecked) || len(c.TaskInput) > 0 || !from.Call.Kind.HasEffect() || !wasDropped(&from.Call, s.NewestAttempt(e, from)) {
+		return
+	}
+	if later := x.Facts().KeptNamesake(flow.HistoryOf(s, e), from.Facts(), state.MaxRetryScan); later != 0 {
+		p.Warn(command.Join("the function stopped waiting for ", command.Quote(c.From.Ref), ", so the replay can mistake it for the later call ",
+			command.Quote(s.NewestAttemptOf(e, later).Ref), " and stall (retry the execution, rerun it from an earlier call, or add `--all-later`)"))
 	}
 }
 

@@ -209,7 +209,7 @@ func refuseResult(s *state.State, c *command.RerunExecution, t *state.Task) *com
 	case call.Kind != def.CallStep && call.Kind != def.CallTask && call.Kind != def.CallSignal && !isFailedMethodCall(s, call, last):
 		return refuse("only steps, tasks and signal waits accept a result")
 	case call.Kind == def.CallSignal:
-	case call.Dropped || last.PassedOn && last.Entry == 0:
+	case wasDropped(call, last):
 		return refuse("the function stopped waiting for this call, so it would ignore the result; rerun it from an earlier call")
 	case call.Unstarted:
 		return refuse("the call was canceled before it started; rerun the execution from an earlier call")
@@ -218,6 +218,11 @@ func refuseResult(s *state.State, c *command.RerunExecution, t *state.Task) *com
 		return refuse(`a masked field has the placeholder "***"; provide its real value`)
 	}
 	return nil
+}
+
+// wasDropped reports whether the function stopped waiting for a call whose newest attempt is last.
+func wasDropped(call *state.CallInfo, last *state.Task) bool {
+	return call.Dropped || last.PassedOn && last.Entry == 0
 }
 
 // isFailedMethodCall reports whether last is the failed attempt of a call of an entity's method. A method cannot resume, so
