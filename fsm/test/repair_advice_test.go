@@ -380,6 +380,8 @@ func TestRerunOfAllLaterCalls(t *testing.T) {
 	wantRejected(t, f.do(&command.RerunExecution{Exec: g.id, Task: types.TaskID{Exec: g.id, Serial: 1}, AllLater: true}), command.Malformed, "applies only to functions")
 }
 
+// The winner's result precedes the loser in the journal, although the function receives it afterwards. The rerun then
+// keeps the calls that follow the race.
 func TestRerunOfADroppedCallWarnsOfALaterCallOfItsStep(t *testing.T) {
 	for _, tc := range []struct {
 		name, later, key string
@@ -390,23 +392,21 @@ func TestRerunOfADroppedCallWarnsOfALaterCallOfItsStep(t *testing.T) {
 		{name: "running loser", later: "pay", leased: true, warns: true},
 		{name: "other step", later: "ship"},
 		{name: "step key", later: "pay", key: "second"},
-		{name: "call before the winner", later: "pay", early: true},
+		{name: "call during the race", later: "pay", early: true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			f := newProtocol2Run(t)
-			loser := distinctStep("pay", 1)
-			loser.Local = tc.leased
-			f.record(loser)
-			later := distinctStep(tc.later, 2)
-			later.Key = tc.key
-			if tc.early {
-				f.record(later)
-			}
+			f.completeCall(mainStep("reserve", 0))
 			f.completeCall(distinctStep("rival", 2))
-			f.report(command.AdvanceFunction{Drops: []string{"pay__1"}})
-			if !tc.early {
-				f.record(later)
+			loser, later := distinctStep("pay", 1), mainStep(tc.later+"__2", 0)
+			loser.Local, later.Key = tc.leased, tc.key
+			race := command.AdvanceFunction{Known: 1, Calls: []command.Call{loser}}
+			end := command.AdvanceFunction{Known: 2, Drops: []string{"pay__1"}, Calls: []command.Call{later}}
+			if tc.early {
+				race.Calls, end.Calls = append(race.Calls, later), nil
 			}
+			f.report(race)
+			f.report(end)
 			f.must(&command.TerminateExecution{Exec: f.id})
 
 			rerun := f.correction("pay__1", "")
@@ -414,10 +414,8 @@ func TestRerunOfADroppedCallWarnsOfALaterCallOfItsStep(t *testing.T) {
 				wantWarning(t, f.dryPlan(rerun))
 				return
 			}
-			wantWarning(t, f.dryPlan(rerun), `stopped waiting for "pay__1"`, `the later call "pay__2"`, "--all-later")
+			wantWarning(t, f.dryPlan(rerun), `stopped waiting for "pay__1"`, `the later call "pay__2"`, "retry the execution")
 			wantWarning(t, f.dryPlan(f.correction("pay__1", `{"item":9}`)))
-			rerun.AllLater = true
-			wantWarning(t, f.dryPlan(rerun))
 		})
 	}
 }

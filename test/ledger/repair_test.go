@@ -24,8 +24,6 @@ type operation struct {
 	kept int
 	// supplied is the payment whose receipt a rerun supplies as a result.
 	supplied *payment
-	// repeatAllLater adds the option all_later to a rerun. It is nil for other operations.
-	repeatAllLater func()
 }
 
 // runAgain reads the plan of an operation, and confirms it. It reports whether the cluster has accepted the operation.
@@ -46,15 +44,15 @@ func (r *run) runAgain(ctx context.Context, d disturbance) bool {
 		}
 	}
 	plan, err := op.send(true, "")
-	if slices.ContainsFunc(plan.GetWarnings(), func(w string) bool { return strings.Contains(w, "can mistake it for the later call") }) {
-		r.logf("follows the warning: %s", plan.Warnings)
-		op.repeatAllLater()
-		plan, err = op.send(true, "")
-	}
 	if !r.accepted("plan of "+label, err) {
 		return false
 	}
 	r.logf("%s", describePlan(plan))
+	if slices.ContainsFunc(plan.GetWarnings(), func(w string) bool { return strings.Contains(w, "can mistake it for the later call") }) {
+		r.logf("does not send it: %s", plan.Warnings)
+		r.taken["heeded warning"] = 1
+		return false
+	}
 	if plan.GetNeedsConfirmation() {
 		if _, err := op.send(false, ""); err == nil {
 			r.fail(violated("unconfirmed repair", "%s ran without the confirmation that its plan needs", label))
@@ -115,7 +113,6 @@ func (r *run) prepareRerun(ctx context.Context, op *operation) bool {
 		res, err := r.round.client.Executions().Rerun(ctx, q)
 		return res.GetPlan(), err
 	}
-	op.repeatAllLater = func() { q.AllLater = true }
 	if op.with == "input" {
 		q.WorkflowInput = encode(object{"order": r.order, "nonce": correction})
 		return true

@@ -112,8 +112,8 @@ func (x Rerun) DiscardsMessages(h History, response uint32, limit int) (r Result
 	return s.finished(answerOf(signals+requests > 0)), signals, requests
 }
 
-// KeptNamesake returns the id of the first kept call after target that has its kind and name, if that call follows the
-// rerun's entry and neither call has a step key. Otherwise, and after limit calls, it returns 0.
+// KeptNamesake returns the id of the first kept call after target that has its kind and name, if the function received
+// a result between the two calls and neither has a step key. Otherwise, and after limit calls, it returns 0.
 func (x Rerun) KeptNamesake(h History, target Call, limit int) uint32 {
 	s := scan{limit: limit}
 	for c := range h.Ascend(target.ID + 1) {
@@ -123,7 +123,7 @@ func (x Rerun) KeptNamesake(h History, target Call, limit int) uint32 {
 		if c.Kind != target.Kind || c.Name != target.Name || c.Compensation || x.Deletes(c) {
 			continue
 		}
-		if c.Key == "" && x.follows(c) {
+		if c.Key == "" && c.After-c.Unseen > target.After-target.Unseen {
 			return c.ID
 		}
 		break
