@@ -194,3 +194,23 @@ func TestCallThatAwaitsACorrectionRunsOnlyOnRequest(t *testing.T) {
 		f.wantInWhy(`"pay" (completed)`) // The verdict no longer applies.
 	}
 }
+
+// The sandbox fails a test at a lasting stall, so it must wait for the replay that can correct the call.
+func TestStallIsNotLastingWhileTheCodeMayCorrectTheCall(t *testing.T) {
+	f := newDurableRun(t)
+	f.makes(localStep("pay"))
+	f.keepsFailing("pay", 1)
+	check := func(when string, want bool) {
+		t.Helper()
+		if r := f.wantStalledStep(true); r.IsLastingStall() != want {
+			t.Errorf("%s: got IsLastingStall %t, want %t", when, !want, want)
+		}
+	}
+	f.ends(command.ThenSuspend)
+	f.operates(f.resolution("pay", command.ResolveNotHappened))
+	check("before the replay", false)
+	f.resume()
+	check("during the replay", false)
+	f.ends(command.ThenSuspend)
+	check("after a replay without a correction", true)
+}

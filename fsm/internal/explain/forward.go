@@ -42,6 +42,8 @@ func (x *Explainer) forwardStall(e *state.Execution, t *state.Task) (inBackoff b
 	}
 	if function.AwaitsCorrection(x.S, t) {
 		r.Count, r.Names, r.Text = int(t.Retry), []string{t.Ref}, command.Join(r.Text, ", which waits for corrected arguments")
+		fn, ok := x.S.FunctionTask(e)
+		r.awaitsReplay = ok && (fn.Place == state.PlaceReady || fn.Place == state.PlaceLeased)
 	} else if t.IsParkedCall() {
 		r.Count, r.Names, r.Text = int(t.Retry), []string{t.Ref}, command.Join(r.Text, ", which waits for an operator")
 	} else if function.IsOverdueWait(x.S, e, t) {

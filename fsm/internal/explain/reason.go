@@ -43,6 +43,9 @@ type Reason struct {
 	Remedy *Remedy
 	// Location is the source line that has made the waiting call, if the SDK has reported it.
 	Location string
+
+	// awaitsReplay means that a replay, which may correct the arguments of the stalled call, is queued or running.
+	awaitsReplay bool
 }
 
 // TextParts has the parts of a reason's text that clients show separately.
@@ -72,7 +75,7 @@ func (r Reason) withParts(p TextParts, details advice.Text) Reason {
 // IsLastingStall reports whether r describes a stall that probably needs a deployment or an operator. After any other
 // stall, a worker with other code may be about to continue.
 func (r *Reason) IsLastingStall() bool {
-	return r.Kind == WhyStalled && (r.Until != 0 || len(r.Names) > 0)
+	return r.Kind == WhyStalled && !r.awaitsReplay && (r.Until != 0 || len(r.Names) > 0)
 }
 
 // The kinds of reasons, which say what a task or an execution waits for. Their values are part of the API. The package
