@@ -129,8 +129,17 @@ func caseF18Deployments(r *run) {
 
 	r.stop(w)
 	w = r.deploy(changed)
+	// The warning comes first, because the stalls can use up a worker's rate limit for warnings.
+	if i := slices.IndexFunc(changes, func(c change) bool { return c.warns }); i >= 0 {
+		executions[i].signal("go", "0")
+		executions[i].expect(changes[i].want)
+		r.expectArgumentWarning(w, executions[i])
+	}
 	inParallel(len(changes), func(i int) {
 		c := changes[i]
+		if c.warns {
+			return
+		}
 		executions[i].signal("go", "0")
 		if c.stall == nil {
 			executions[i].expect(c.want)
@@ -139,9 +148,6 @@ func caseF18Deployments(r *run) {
 		executions[i].awaitStall(c.stall...)
 		executions[i].expectNow(strings.SplitAfter(c.want, resumed)[0] + "RUNNING")
 	})
-	if !r.differs() {
-		r.expectArgumentWarning(w, executions[slices.IndexFunc(changes, func(c change) bool { return c.warns })])
-	}
 	r.startFunction("fragile", guarded).expect(`value since.new COMPLETED {"result":true}
 		` + echoes("b", 2, 3) + echoes("a", 1, 2) + `COMPLETED {"result":[2,1]}`)
 
