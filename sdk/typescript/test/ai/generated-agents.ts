@@ -131,7 +131,7 @@ function generateModel(seed: number, modelId: string, requests: unknown[], rawTe
         ? ['{"cents":', choose('answer', ['100', '900']), '}']
         : [label, ' account ', '1234', '5678', choose('word', [' is open', ' is forbidden']), '.']
     const finishReason = { unified: calls.length > 0 ? 'tool-calls' : 'stop', raw: 'scripted' } as const
-    return { deltas, calls, end: { usage, finishReason } }
+    return { label, deltas, calls, end: { usage, finishReason } }
   }
   return new MockLanguageModelV4({
     modelId,
@@ -140,8 +140,8 @@ function generateModel(seed: number, modelId: string, requests: unknown[], rawTe
       return { ...end, warnings: [], content: [{ type: 'text', text: deltas.join('') }, ...calls] }
     },
     async doStream(params) {
-      const { deltas, calls, end } = respond(params)
-      if (!JSON.stringify(params.prompt).includes('"text":"internal')) rawText.push(...deltas)
+      const { label, deltas, calls, end } = respond(params)
+      if (!label.startsWith('internal')) rawText.push(...deltas)
       const text = deltas.map((delta) => ({ type: 'text-delta', id: 't', delta }))
       const parts = [
         { type: 'text-start', id: 't' },
