@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -95,11 +96,24 @@ func (o *operator) settle(ctx context.Context) {
 		return x.isOpen() && x.stage != charging && !x.isStuck() && x.reason("backoff") != nil
 	}
 	for range maxRetryRounds {
-		if o.fireTimers(ctx, "stalled", "backoff"); !slices.ContainsFunc(o.orders, isRetrying) {
+		o.fireTimers(ctx, "stalled", "backoff")
+		if o.resumeLostFunctions(ctx); !slices.ContainsFunc(o.orders, isRetrying) {
 			return
 		}
 	}
-	o.failf("a step keeps failing, but its order does not count as stalled")
+	x := o.orders[slices.IndexFunc(o.orders, isRetrying)]
+	o.failf("a step of %s keeps failing, but the order does not count as stalled: %v", x.name, x.reasons)
+}
+
+// resumeLostFunctions ends the retry delay of each function whose lease has expired. A skip for one order expires the
+// lease of another order that is in the quick retries of a stall, so further skips might never leave all orders idle.
+func (o *operator) resumeLostFunctions(ctx context.Context) {
+	for _, x := range o.orders {
+		if r := x.reason("backoff"); x.isOpen() && r.GetRef() == "$function" && strings.Contains(r.GetLastError(), "did not renew its lease") {
+			o.shell(ctx, "pawl execution retry "+x.id) // It has no effect if the delay has just ended.
+			o.awaitIdle(ctx)
+		}
+	}
 }
 
 // fireTimers skips time until each current wait of one of the kinds has ended. It lets the workers finish after each.
