@@ -50,7 +50,7 @@ func (r *run) runAgain(ctx context.Context, d disturbance) bool {
 	r.logf("%s", describePlan(plan))
 	if slices.ContainsFunc(plan.GetWarnings(), func(w string) bool { return strings.Contains(w, "can mistake it for the later call") }) {
 		r.logf("does not send it: %s", plan.Warnings)
-		r.taken["heeded warning"] = 1
+		r.taken["skipped after a warning"] = 1
 		return false
 	}
 	if plan.GetNeedsConfirmation() {
