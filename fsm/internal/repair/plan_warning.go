@@ -144,7 +144,7 @@ func (p *Planner) warnOfMistakenCall(e *state.Execution, c *state.Change, x *sta
 	}
 	if later := x.Facts().KeptNamesake(flow.HistoryOf(s, e), from.Facts(), state.MaxRetryScan); later != 0 {
 		p.Warn(command.Join("the function stopped waiting for ", command.Quote(c.From.Ref), ", so the replay can mistake it for the later call ",
-			command.Quote(s.NewestAttemptOf(e, later).Ref), " and stall (retry the execution, or rerun it from a call before the race)"))
+			command.Quote(s.NewestAttemptOf(e, later).Ref), " and stall (retry the execution instead, which keeps the idempotency keys)"))
 	}
 }
 
