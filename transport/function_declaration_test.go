@@ -2,6 +2,7 @@ package transport
 
 import (
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -140,6 +141,32 @@ func TestOlderStateRefusesDeclarationsVisibly(t *testing.T) {
 	}
 	raise(fsm.Version15)
 	expect(apiv1connect.FunctionServiceFeaturesProcedure, `{}`, "[checkpoints request_context skipped_time step_defaults task_logs triggers]")
+}
+
+// During a rolling upgrade, a current worker sends declarations that the State cannot store yet.
+func TestPayloadFieldsAreOmittedForAnOlderState(t *testing.T) {
+	const (
+		fields   = `"fields":{"input":"{\"id\":1}"}`
+		function = `{"name":"order","version":1,` + fields + `}`
+		step     = `{"name":"pay","compensation":"refund",` + fields + `}`
+	)
+	for _, version := range []fsm.Version{fsm.Version18, fsm.Version19, fsm.Newest} {
+		for procedure, body := range map[string]string{
+			apiv1connect.FunctionServiceRegisterProcedure:      function,
+			apiv1connect.FunctionServiceRegisterStepsProcedure: `{"steps":[` + step + `]}`,
+			apiv1connect.BuildServiceRegisterProcedure:         `{"name":"shop/a","functions":[` + function + `],"steps":[` + step + `]}`,
+		} {
+			m := newMachine()
+			m.state = fsm.Blank(0)
+			s := serveMachine(t, m)
+			if _, err := wire.RejectionAsError(m.Propose(t.Context(), &fsm.Command{Body: &fsm.RaiseVersion{To: version}})); err != nil {
+				t.Fatal(err)
+			}
+			if status, _, got := s.post(t, procedure, body); status != http.StatusOK {
+				t.Errorf("version %d, %s: got %d, %v; want 200", version, procedure, status, got)
+			}
+		}
+	}
 }
 
 func TestUnhandledCallsAreOmittedForAnOlderState(t *testing.T) {

@@ -313,7 +313,8 @@ func upgradeFrom(t *testing.T, old, now program) {
 	j.checkMixedCluster(t, ctx)
 	j.checkOrders(t, ctx)
 	j.changeHistory(t, ctx)
-	j.to(t, ctx, old, f.Nodes[2]) // one of the upgraded nodes is the leader meanwhile
+	j.to(t, ctx, old, f.Nodes[2]) // An upgraded node is the leader from now on, so it serves the next check.
+	j.checkMixedCluster(t, ctx)
 	j.killLeader(t, ctx)
 	j.to(t, ctx, old, f.Nodes[:2]...)
 	j.checkOrders(t, ctx)

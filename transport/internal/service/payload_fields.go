@@ -23,8 +23,10 @@ func declarePayloads(ctx context.Context, n *node.Node, c *fsm.DeclareFields) (u
 	if len(c.Payloads) == 0 {
 		return nil, nil
 	}
-	if supported, err := n.Gate.HasVersion(ctx, fsm.PayloadsAreDeclared); !supported {
+	if supported, err := n.Gate.HasVersion(ctx, fsm.PayloadsAreDeclared); err != nil {
 		return nil, wire.ChangeError(err)
+	} else if !supported {
+		return nil, nil
 	}
 	size := 0
 	c.Payloads = slices.DeleteFunc(c.Payloads, func(p fsm.PayloadFields) bool {
