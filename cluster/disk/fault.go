@@ -87,17 +87,15 @@ type Rule struct {
 
 // Plan is what a FaultFS does.
 type Plan struct {
-	Seed  uint64              // of everything that goes by chance
-	Sleep func(time.Duration) // passes the time of a delay; time.Sleep if nil
-	Rules []Rule              // the first that matches acts
-	Trace bool                // remember each Step for Image; grows without bound
+	Seed  uint64 // of everything that goes by chance
+	Rules []Rule // the first that matches acts
+	Trace bool   // remember each Step for Image; grows without bound
 }
 
 // FaultFS wraps an FS and breaks it by plan. It is safe for concurrent use;
 // which of two concurrent calls meets a fault is up to the scheduler.
 type FaultFS struct {
 	inner FS
-	sleep func(time.Duration)
 
 	mu       sync.Mutex
 	rng      *rand.Rand
@@ -123,15 +121,11 @@ type rule struct {
 func Faulty(fsys FS, plan Plan) *FaultFS {
 	f := &FaultFS{
 		inner:   fsys,
-		sleep:   plan.Sleep,
 		rng:     rand.New(rand.NewPCG(plan.Seed, 0x9e3779b97f4a7c15)),
 		release: make(chan struct{}),
 		locks:   map[string]io.Closer{},
 		platter: newPlatter(),
 		flipped: map[int]bool{},
-	}
-	if f.sleep == nil {
-		f.sleep = time.Sleep
 	}
 	if err := f.platter.load(fsys, ".", &f.nextNode); err != nil {
 		panic(fmt.Sprintf("disk: read what to break: %v", err))
@@ -158,7 +152,7 @@ func (f *FaultFS) Add(rules ...Rule) {
 	}
 }
 
-// Clear removes all rules and lets hanging calls go.
+// Clear removes all rules, and releases the calls that hang or are delayed.
 func (f *FaultFS) Clear() {
 	f.mu.Lock()
 	f.rules = nil
@@ -166,7 +160,7 @@ func (f *FaultFS) Clear() {
 	f.Release()
 }
 
-// Release lets the calls go that hang now.
+// Release resumes the calls that currently hang or are delayed.
 func (f *FaultFS) Release() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -175,7 +169,7 @@ func (f *FaultFS) Release() {
 }
 
 // Crash ends everything that uses the FS: open files and locks are dead,
-// hanging calls return ErrCrashed. What was not synced is kept or lost as told;
+// hanging and delayed calls return ErrCrashed. What was not synced is kept or lost as told;
 // after KeepAll it is still not synced, and a later crash may lose it. The FS
 // can be used again at once, as after a restart. It panics if the wrapped FS
 // fails.
@@ -266,7 +260,10 @@ func (f *FaultFS) meet(op Op, name string) (*Rule, error) {
 	}
 	switch r.Do {
 	case Delay:
-		f.sleep(delay)
+		select {
+		case <-time.After(delay):
+		case <-release:
+		}
 	case Hang:
 		<-release
 	case Fail:

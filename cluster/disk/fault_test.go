@@ -186,6 +186,20 @@ func TestDelayAndHang(t *testing.T) {
 	})
 }
 
+// A delayed call may hold a mutex, and the clock of synctest does not advance while another goroutine waits for it.
+func TestCrashEndsDelays(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fsys := Faulty(Mem(), Plan{Rules: []Rule{{Ops: OpSync, Do: Delay, Delay: time.Minute}}})
+		f, start, done := create(t, fsys, "f", "x"), time.Now(), make(chan error, 1)
+		go func() { done <- f.Sync() }()
+		synctest.Wait()
+		fsys.Crash(KeepAll)
+		if err := <-done; !errors.Is(err, ErrCrashed) || time.Since(start) != 0 {
+			t.Errorf("got %v after %v, want ErrCrashed at once", err, time.Since(start))
+		}
+	})
+}
+
 func TestCrashEndsLocks(t *testing.T) {
 	fsys := Faulty(Mem(), Plan{})
 	old, err := fsys.Lock("LOCK")
