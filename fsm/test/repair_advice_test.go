@@ -419,3 +419,21 @@ func TestRerunOfADroppedCallWarnsOfALaterCallOfItsStep(t *testing.T) {
 		})
 	}
 }
+
+func TestRerunOfARaceLoserAdvisesARetryFirst(t *testing.T) {
+	const advice = "retry the execution instead, which keeps the idempotency keys; a rerun from an earlier call, " +
+		"with its old result as `--result`, is safe only if no call after that one had an effect"
+	f := newProtocol2Run(t)
+	loser := distinctStep("pay", 1)
+	loser.Local = true
+	f.record(loser)
+	f.completeCall(distinctStep("rival", 2))
+	f.report(command.AdvanceFunction{Drops: []string{"pay__1"}})
+	f.completeCall(mainStep("pay__2", 0))
+	f.must(&command.TerminateExecution{Exec: f.id})
+
+	wantTexts(t, f.dryPlan(f.correction("pay__1", "")).Summary, "has lost a race", advice)
+	supply := f.correction("pay__1", `{"result":"paid"}`)
+	supply.AsResult = true
+	wantRejected(t, f.do(supply), command.Malformed, advice)
+}

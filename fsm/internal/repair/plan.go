@@ -322,7 +322,7 @@ func (p *Planner) rerunFunction(e *state.Execution, c *state.Change) {
 		}
 		replaced := f.ID.Serial == x.ID && len(c.TaskInput) > 0
 		if f.ID.Serial == x.ID && f.Call.Dropped {
-			p.Note("the call has lost a race, and loses it again if the winner is kept (rerun from the call before the race instead, with its old result as `--result`)")
+			p.Note("the call has lost a race, and loses it again if the winner is kept (" + retryOrRerunEarlier + ")")
 		}
 		if replaced && !x.Completes && f.Call.Strict {
 			p.Note("only this call is corrected, so a fallback or a later step still gets the code's own arguments (correct the code or `--input` to change those too)")

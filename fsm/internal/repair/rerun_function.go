@@ -187,6 +187,11 @@ func joinsOnlyEqualInput(s *state.State, e *state.Execution, t *state.Task) bool
 	return o.Key != "" && o.Conflict != command.ConflictFailIfRunning && !t.Child.IsZero() && s.CallOf(t).Call.Strict
 }
 
+// retryOrRerunEarlier is the advice for a call that a rerun cannot start from. A rerun from an earlier call gives all
+// later calls new idempotency keys, so the advice must state when that is safe.
+const retryOrRerunEarlier = "retry the execution instead, which keeps the idempotency keys; a rerun from an earlier call, " +
+	"with its old result as `--result`, is safe only if no call after that one had an effect"
+
 // refuseResult rejects a rerun whose result cannot complete the call of t.
 func refuseResult(s *state.State, c *command.RerunExecution, t *state.Task) *command.Rejection {
 	if !c.AsResult {
@@ -210,9 +215,9 @@ func refuseResult(s *state.State, c *command.RerunExecution, t *state.Task) *com
 		return refuse("only steps, tasks and signal waits accept a result")
 	case call.Kind == def.CallSignal:
 	case wasDropped(call, last):
-		return refuse("the function stopped waiting for this call, so it would ignore the result; rerun it from an earlier call")
+		return refuse("the function stopped waiting for this call, so it would ignore the result; " + retryOrRerunEarlier)
 	case call.Unstarted:
-		return refuse("the call was canceled before it started; rerun the execution from an earlier call")
+		return refuse("the call was canceled before it started; " + retryOrRerunEarlier)
 	}
 	if rej := function.CheckPlaceholders(c.TaskInput, s.MaskedFields(e)); rej != nil { // for entries from before repairsKeepHiddenValues
 		return refuse(`a masked field has the placeholder "***"; provide its real value`)
