@@ -61,6 +61,8 @@ type Retry struct {
 	// OmitsReaction means that a failure does not run again, because its call reacted to another failure and cannot be held.
 	OmitsReaction bool
 	Rows          int
+
+	oldest uint32 // the lowest journal number of a failure that this or an earlier retry withdraws, or 0
 }
 
 // AnalyzeRetry decides which failures of a function run again, and finds the calls that may depend on them. unfinished
@@ -93,7 +95,6 @@ type retryAnalysis struct {
 	Retry
 	h          History
 	unfinished func(call uint32) bool
-	oldest     uint32 // the lowest journal number in current and earlier
 
 	current   failureIndex
 	earlier   failureIndex // the failures of the same calls that an earlier retry has withdrawn

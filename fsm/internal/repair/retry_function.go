@@ -16,6 +16,9 @@ import (
 // may depend on those failures, because the replay may no longer make them. The revival stores the marks, and copies
 // them to the calls in the background.
 
+// retriesMarkOrphanedValues is the State version from which effects.Retry.MarkOrphanedValues applies.
+const retriesMarkOrphanedValues = command.Version20
+
 // analyzeRetry returns the decisions of a retry of the finished function e.
 func analyzeRetry(s *state.State, e *state.Execution, c state.RetryChange) effects.Retry {
 	failures := handledCancellations(s, e)
@@ -35,6 +38,9 @@ func analyzeRetry(s *state.State, e *state.Execution, c state.RetryChange) effec
 		}
 	})
 	r := effects.AnalyzeRetry(flow.HistoryOf(s, e), failures, func(call uint32) bool { return isUnfinishedCall(s, s.NewestAttemptOf(e, call), 0) })
+	if s.Since(retriesMarkOrphanedValues) {
+		r.MarkOrphanedValues(flow.HistoryOf(s, e))
+	}
 	s.Scratch.PlanRows += r.Rows
 	return r
 }
