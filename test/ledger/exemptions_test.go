@@ -122,6 +122,15 @@ func (e *evidence) mayReplace(op operation, id string) bool {
 	})
 }
 
+// inUnfinishedChild reports whether a payment belongs to a child that was still running when the first call of a rerun
+// was made, and that has not completed. The rerun repeats that child, as a retry would.
+func (e *evidence) inUnfinishedChild(op operation, p *payment) bool {
+	ancestry := e.ancestry(p.Execution)
+	return op.start != nil && len(ancestry) > 0 && slices.ContainsFunc(e.executions[e.root].Tasks, func(t *apiv1.Task) bool {
+		return t.ChildId == ancestry[len(ancestry)-1].Execution.Id && t.Entry > op.start.After && t.Status != apiv1.Task_COMPLETED
+	})
+}
+
 // seemsUndone reports whether a plan that names a payment may repeat it without a confirmation.
 // The compensation of a JSON child's step stands for the whole child.
 func (e *evidence) seemsUndone(p *payment) bool {
@@ -208,11 +217,15 @@ func (e *evidence) breakerWasOpen() bool {
 			openings++
 		}
 	}
-	return e.taken["breaker"] > 0 && e.taken["recover"] <= openings*int(2*breakerOpenTime/pollInterval)
+	return (e.taken["breaker"] > 0 || e.failedByBreaker()) && e.taken["recover"] <= openings*int(2*breakerOpenTime/pollInterval)
+}
+
+// failedByBreaker reports whether an open circuit breaker has failed the root. Lost replies can open it before the outage.
+func (e *evidence) failedByBreaker() bool {
+	return e.fault == "breaker" && strings.Contains(e.executions[e.root].Execution.Reason, "circuit_open")
 }
 
 // mayCancelProbes reports whether a half-open circuit breaker can refuse one branch, whose failure then cancels the probe.
 func (e *evidence) mayCancelProbes() bool {
-	return e.taken["breaker"] > 0 && len(e.program.find(concurrent)) > 0 &&
-		strings.Contains(e.executions[e.root].Execution.Reason, "circuit_open")
+	return e.failedByBreaker() && len(e.program.find(concurrent)) > 0
 }

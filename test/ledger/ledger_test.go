@@ -55,9 +55,12 @@ var sampledBuildFault = map[string]string{"go": "restore", "python": "kill-leade
 // A change to the generator changes their scenarios, so each fix also needs its own test.
 var regressionSeeds = []uint64{
 	26, 46, 113, 147, 160, 188, 280, 50065, 51475, 200103, 201873,
-	1875,  // TypeScript: a failed batch that no code has awaited, and the order of new items after a retry
-	1939,  // Python: UUIDs of calls that a failed task group has withdrawn
-	90438, // a rerun from the loser of a race
+	1875,   // TypeScript: a failed batch that no code has awaited, and the order of new items after a retry
+	1939,   // Python: UUIDs of calls that a failed task group has withdrawn
+	90438,  // a rerun from the loser of a race
+	110700, // the driver: lost replies open the circuit breaker before the outage
+	111560, // the oracle: a rerun from a clean-up call repeats a method that was still running
+	111619, // UUIDs whose calls a failure has prevented, in the second replay after a retry
 }
 
 // required lists the actions and outcomes that must occur in a run of the default size. Otherwise a cluster that

@@ -27,8 +27,8 @@ func (e *evidence) ancestry(id string) (list []*apiv1.GetExecutionResponse) {
 
 // applyPlan records what an accepted operation may repeat. The executions must be as they were before the operation.
 func (e *evidence) applyPlan(op operation, plan *apiv1.RepairPlan) {
-	for _, p := range e.payments[op.kept:] {
-		if p == op.supplied || !e.mayReplace(op, p.Execution) && !e.methodMayRepeat(p) {
+	for i, p := range e.payments {
+		if i < op.kept && !e.inUnfinishedChild(op, p) || p == op.supplied || !e.mayReplace(op, p.Execution) && !e.methodMayRepeat(p) {
 			continue
 		}
 		p.earlierRun = true

@@ -20,7 +20,9 @@ type operation struct {
 	disturbance
 	// send makes the request. It always requires confirmation.
 	send func(dryRun bool, digest string) (*apiv1.RepairPlan, error)
-	// kept is the number of payments that precede the start of a rerun. No plan may repeat them.
+	// start is the task at which a rerun starts, or nil.
+	start *apiv1.Task
+	// kept is the number of payments that precede that task. No plan may repeat them, except those of an unfinished child.
 	kept int
 	// supplied is the payment whose receipt a rerun supplies as a result.
 	supplied *payment
@@ -124,6 +126,7 @@ func (r *run) prepareRerun(ctx context.Context, op *operation) bool {
 		return false
 	}
 	c := r.calls[i]
+	op.start = tasks[j]
 	if q.TaskId = tasks[j].Id; !r.program.inside(op.from, concurrent) { // Concurrent calls reach the bank in any order.
 		op.kept = c.ledgerLength
 	}
