@@ -57,6 +57,7 @@ type recordingCall struct {
 	Compensation, Cleanup, Unvalidated  bool
 	Strict, UnknownOutcome, Refused     bool
 	Retried, AfterFailure, Handler      bool
+	Orphaned                            bool
 	Undecided, NotHappened              bool
 	SameAs, EarlierError                string
 	Branch                              []struct{ ID, OpenedAfter, Item, Items, StartedAfter uint32 }
@@ -142,6 +143,7 @@ func (c *recordingCall) record() (*apiv1.RecordedCall, error) {
 		Output: string(c.Output), Reason: c.Reason, CompensatedBy: c.CompensatedBy, Request: c.Request,
 		Compensation: c.Compensation, Cleanup: c.Cleanup, Unvalidated: c.Unvalidated,
 		Strict: c.Strict, UnknownOutcome: c.UnknownOutcome, Refused: c.Refused, Retried: c.Retried, AfterFailure: c.AfterFailure, Handler: c.Handler,
+		Orphaned:  c.Orphaned,
 		Undecided: c.Undecided, SameAs: c.SameAs, Arrival: c.Arrival, DeliverAt: c.DeliverAt,
 		NotHappened: c.NotHappened, EarlierError: c.EarlierError,
 	}

@@ -59,9 +59,9 @@ func (f protocol2Run) wantMarks(want ...string) {
 	var got []string
 	for _, c := range page.Calls {
 		line := c.Ref
-		for i, set := range []bool{c.Retried, c.AfterFailure, c.Handler} {
+		for i, set := range []bool{c.Retried, c.AfterFailure, c.Handler, c.Orphaned} {
 			if set {
-				line += []string{" retried", " after", " handler"}[i]
+				line += []string{" retried", " after", " handler", " orphaned"}[i]
 			}
 		}
 		if line != c.Ref {

@@ -18,7 +18,7 @@ func uuidBefore(c command.Call, number int) command.Call {
 func TestRetryMarksTheValuesOfCallsThatTheFailureHasPrevented(t *testing.T) {
 	for version, want := range map[command.Version][]string{
 		command.Version19: {"ship__1 retried"},
-		command.Version20: {"ship__1 retried", "uuid__3 after", "uuid__4 after", "uuid__5 after"},
+		command.Version20: {"ship__1 retried", "uuid__3 orphaned", "uuid__4 orphaned", "uuid__5 orphaned"},
 	} {
 		t.Run(fmt.Sprint(version), func(t *testing.T) {
 			f := newCallerRunAt(t, version)

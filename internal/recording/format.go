@@ -92,6 +92,7 @@ type Call struct {
 	Retried          bool            `json:"retried,omitempty"`
 	AfterFailure     bool            `json:"afterFailure,omitempty"`
 	Handler          bool            `json:"handler,omitempty"`
+	Orphaned         bool            `json:"orphaned,omitempty"`
 	Held             bool            `json:"held,omitempty"`
 	Undecided        bool            `json:"undecided,omitempty"`
 	SameAs           string          `json:"sameAs,omitempty"`

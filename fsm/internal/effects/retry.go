@@ -29,6 +29,7 @@ const (
 	Handler                       // the code need not make the call again
 	Deleted                       // the call is an undispatched part of an error handler, or an unfinished sleep
 	selected
+	Orphaned // the failure may have prevented the call that follows this value
 )
 
 // Marks has one Mark for each call id from From on. The zero value marks nothing.

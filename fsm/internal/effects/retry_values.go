@@ -10,8 +10,8 @@ import (
 // MarkOrphanedValues marks the times, UUIDs and random numbers whose next call the failure has prevented.
 //
 // The retried function records the missing calls after all other records. A later replay would then use a call before
-// an older value, and would stall because the value seems to have moved. SDKs match an AfterFailure value by its branch
-// instead of its position.
+// an older value, and would stall because the value seems to have moved. SDKs match an orphaned value by its branch
+// instead of its position. The mark AfterFailure would do that too, but would also make the next call a possible repeat.
 func (r *Retry) MarkOrphanedValues(h History) {
 	if r.oldest == 0 {
 		return
@@ -24,7 +24,7 @@ func (r *Retry) MarkOrphanedValues(h History) {
 		if !c.Kind.Immediate() {
 			next = c
 		} else if c.Kind == def.CallValue && slices.Contains(orderedValues, c.Name) && !r.anchors(next, c) {
-			r.set(c.ID, AfterFailure)
+			r.set(c.ID, Orphaned)
 		}
 	}
 }

@@ -65,6 +65,7 @@ func RecordedCall(s *state.State, e *state.Execution, f *state.Fragment, t *stat
 	c := state.RecordedCall{
 		ID: f.ID.Serial, Ref: t.Ref, Name: f.Call.Name, Kind: f.Call.Kind, Digest: f.Call.Digest,
 		Retried: f.Call.FirstFailure != 0 || f.Call.Reordered, AfterFailure: f.Call.AfterFailure, Handler: f.Call.Handler,
+		Orphaned:     f.Call.Orphaned && !f.Call.AfterFailure,
 		Compensation: f.Call.Compensation, Entry: t.Entry, Outcome: state.OutcomeOf(e, &f.Call, t),
 		CompensatedBy: f.Call.CompensatedBy, ChangedArguments: f.Call.ChangedArguments, Cleanup: f.Call.Cleanup, Inline: f.Call.Inline,
 		Branch: f.Call.Branch.Path, Strict: f.Call.Strict || f.Call.StrictChild, Key: f.Call.RecordedKey(), Refused: f.Call.Refused,

@@ -105,12 +105,13 @@ func handledCancellations(s *state.State, e *state.Execution) (list []effects.Fa
 // markCall copies the marks of a retry to the call of t. It keeps the marks of earlier retries.
 func markCall(s *state.State, e *state.Execution, t *state.Task) {
 	m, id := e.Revival.Marks, t.Node.Fragment
-	if m == nil || t.Retried || !m.Has(id, effects.RunsAgain|effects.AfterFailure) {
+	if m == nil || t.Retried || !m.Has(id, effects.RunsAgain|effects.AfterFailure|effects.Orphaned) {
 		return
 	}
 	c := &s.Fragments.Mut(s.CallOf(t)).Call
 	c.AfterFailure = c.AfterFailure || m.Has(id, effects.AfterFailure)
 	c.Handler = c.Handler || m.Has(id, effects.Handler)
+	c.Orphaned = c.Orphaned || m.Has(id, effects.Orphaned)
 	if c.FirstFailure == 0 && m.Has(id, effects.RunsAgain) {
 		c.FirstFailure = t.Entry
 	}

@@ -63,9 +63,9 @@ type CallInfo struct {
 	Paired bool
 	// Own and OwnCompensation are as in command.Call.
 	Own, OwnCompensation bool
-	// AfterFailure, Handler and FirstFailure are set by a retry; see repair.markCall.
-	AfterFailure, Handler bool
-	FirstFailure          uint32
+	// AfterFailure, Handler, Orphaned and FirstFailure are set by a retry; see repair.markCall.
+	AfterFailure, Handler, Orphaned bool
+	FirstFailure                    uint32
 	// Row is the number of the compensation that the call has recorded, or 0.
 	Row uint32
 	// ResumedRetry is the retry count of the parked attempt that was last resumed. Only later attempts use retries.
@@ -133,6 +133,7 @@ func (c *CallInfo) Fields(f *store.Codec) {
 	f.Flag(150, &c.OfferedLocally)
 	f.Flag(160, &c.Own)
 	f.Flag(161, &c.OwnCompensation)
+	f.Flag(162, &c.Orphaned)
 	f.Flag(174, &c.Overtaken)
 }
 

@@ -27,6 +27,8 @@ type RecordedCall struct {
 	// a failure, and Handler that the code need not make it again. A rerun sets the first two as well; see
 	// repair.markKeptCall.
 	Retried, AfterFailure, Handler bool
+	// Orphaned means that a retried failure may have prevented the call that follows this value.
+	Orphaned bool
 	// Held means that the call runs only after NoteReached.
 	Held bool
 	// Undecided means that no operator has resolved this possible repeat. SameAs names the call whose outcome it gets.

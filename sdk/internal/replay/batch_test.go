@@ -378,3 +378,31 @@ func TestUnreadFailuresOmitAbandonedWork(t *testing.T) {
 		}
 	})
 }
+
+func TestOrphanedUUIDStaysWithItsItemAndNeedsNoDecision(t *testing.T) {
+	bubble(t, func(t *testing.T, e *execution) {
+		batch := func(actions ...string) func() {
+			return func() {
+				e.Each(2, 2, func(i int) error {
+					payment := e.uuid()
+					for _, action := range actions {
+						input := fmt.Sprint(action, " ", payment)
+						e.Wait(e.Call(&apiv1.NewCall{Kind: kindStep, Name: "b", Key: fmt.Sprint(action, i), Input: input, Digest: Digest(input)}, nil))
+					}
+					return nil
+				})
+			}
+		}
+		e.start(batch("close"))
+		for _, c := range e.calls {
+			c.Orphaned, c.AfterFailure = c.Name == "uuid", c.Name == "b"
+		}
+		e.start(batch("pay", "close"))
+		for ref, want := range map[string]string{"b__3": "pay uuid", "b__4": "pay uuid__2"} {
+			if call := e.sent[ref]; call.GetInput() != want || call.GetMayRepeat() != "" {
+				t.Errorf("%s: got %v, want the input %q without may_repeat", ref, call, want)
+			}
+		}
+		e.want(e.start(batch("pay", "close")), "")
+	})
+}

@@ -235,3 +235,19 @@ def test_an_open_child_does_not_stall_while_a_parallel_branch_can_reach_an_older
     run.end("a").end("go").run()
     assert not run.run(lambda: [pawl.spawn(lambda: [pawl.sleep(1), a()]), pawl.wait_for("go"), child()]).fault
     assert "older recorded call a," in run.run(lambda: [pawl.wait_for("go"), child()]).fault
+
+
+def test_an_orphaned_uuid_stays_with_its_item_and_needs_no_decision() -> None:
+    def item(name: str, pays: bool) -> None:
+        payment = str(pawl.uuid())
+        if pays:
+            b.options(key=f"pay {name}")([payment])
+        b.options(key=f"close {name}")(payment)
+
+    run = Execution(lambda: pawl.each(lambda name: item(name, False), "xy"), strict=True).end("b").end("b__2")
+    for record in run.records.values():
+        record.orphaned, record.after_failure = record.name == "uuid", record.name == "b"
+    run.run(lambda: pawl.each(lambda name: item(name, True), "xy"))
+    assert [run.calls[ref].may_repeat for ref in ("b__3", "b__4")] == ["", ""]
+    run.end("b__3").end("b__4").run(lambda: pawl.each(lambda name: item(name, True), "xy"))
+    assert not run.fault and run.returned([None, None]) and len(run.records) == 6

@@ -303,3 +303,19 @@ test('a loaded run does not reuse the UUID of a removed call', async () => {
   assert.equal(await story.replay(() => b(0).then(() => c(pawl.uuid()))), 'b')
   assert.match(await story.end(['b', 0]), /^stall: .*was made before b/)
 })
+
+test('an orphaned UUID stays with its item, and needs no decision', async () => {
+  const batch = (pays: boolean) => () =>
+    pawl.each(['x', 'y'], async (name) => {
+      const payment = pawl.uuid()
+      if (pays) await b.options({ key: `pay ${name}` })([payment])
+      await b.options({ key: `close ${name}` })(payment)
+    })
+  const story = new Story(batch(false))
+  await story.replay()
+  update(story, ['uuid', 'uuid__2'], { orphaned: true })
+  update(story, ['b', 'b__2'], { afterFailure: true })
+  assert.equal(await story.replay(batch(true)), 'b__3 b__4')
+  await story.end(['b__3', 0], ['b__4', 0])
+  assert.equal(await story.replay(batch(true)), '')
+})

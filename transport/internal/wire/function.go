@@ -127,7 +127,8 @@ func Call(c *fsm.RecordedCall) *apiv1.RecordedCall {
 	m := &apiv1.RecordedCall{
 		Id: c.ID, Ref: c.Ref, Kind: apiv1.CallKind(c.Kind), Name: c.Name, Digest: c.Digest, Entry: c.Entry,
 		Retried: c.Retried, AfterFailure: c.AfterFailure, Handler: c.Handler, Held: c.Held, Undecided: c.Undecided, SameAs: c.SameAs,
-		Arrival: c.Arrival, DeliverAt: c.DeliverAt, Overtaken: c.Overtaken, EndedMillis: int64(c.Ended), ClockMillis: int64(c.Clock),
+		Orphaned: c.Orphaned,
+		Arrival:  c.Arrival, DeliverAt: c.DeliverAt, Overtaken: c.Overtaken, EndedMillis: int64(c.Ended), ClockMillis: int64(c.Clock),
 		Outcome: apiv1.RecordedCall_Outcome(c.Outcome), Reason: ValidText(c.Reason), Compensation: c.Compensation,
 		CompensatedBy: c.CompensatedBy, ChangedArguments: c.ChangedArguments, Cleanup: c.Cleanup, Unvalidated: c.Unvalidated, Inline: c.Inline,
 		Branch: Branch(c.Branch), Strict: c.Strict, Key: c.Key, UnknownOutcome: c.UnknownOutcome, Refused: c.Refused,

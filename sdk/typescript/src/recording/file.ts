@@ -25,6 +25,7 @@ const optionalFields = [
   'retried',
   'afterFailure',
   'handler',
+  'orphaned',
   'refused',
   'undecided',
   'sameAs',

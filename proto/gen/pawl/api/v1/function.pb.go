@@ -2641,7 +2641,10 @@ type RecordedCall struct {
 	NotHappened bool `protobuf:"varint,82,opt,name=not_happened,json=notHappened,proto3" json:"not_happened,omitempty"`
 	// CHILD: set if the error is that of an earlier execution with the call's key. The text names that execution,
 	// and the calls that prevent a new attempt.
-	EarlierError  string `protobuf:"bytes,83,opt,name=earlier_error,json=earlierError,proto3" json:"earlier_error,omitempty"`
+	EarlierError string `protobuf:"bytes,83,opt,name=earlier_error,json=earlierError,proto3" json:"earlier_error,omitempty"`
+	// VALUE: a retried failure may have prevented the next call of its branch, so a replay finds the value by its path.
+	// It is never set together with after_failure.
+	Orphaned      bool `protobuf:"varint,84,opt,name=orphaned,proto3" json:"orphaned,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2947,6 +2950,13 @@ func (x *RecordedCall) GetEarlierError() string {
 		return x.EarlierError
 	}
 	return ""
+}
+
+func (x *RecordedCall) GetOrphaned() bool {
+	if x != nil {
+		return x.Orphaned
+	}
+	return false
 }
 
 // Journal holds recorded calls of one execution.
@@ -4251,7 +4261,7 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\vKeyConflict\x12\b\n" +
 	"\x04JOIN\x10\x00\x12\b\n" +
 	"\x04FAIL\x10\x01\x12\x13\n" +
-	"\x0fFAIL_IF_RUNNING\x10\x02\"\x9e\n" +
+	"\x0fFAIL_IF_RUNNING\x10\x02\"\xba\n" +
 	"\n" +
 	"\fRecordedCall\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x10\n" +
@@ -4294,7 +4304,8 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\tchild_key\x18P \x01(\tR\bchildKey\x12-\n" +
 	"\x12argument_histories\x18Q \x01(\tR\x11argumentHistories\x12!\n" +
 	"\fnot_happened\x18R \x01(\bR\vnotHappened\x12#\n" +
-	"\rearlier_error\x18S \x01(\tR\fearlierError\"X\n" +
+	"\rearlier_error\x18S \x01(\tR\fearlierError\x12\x1a\n" +
+	"\borphaned\x18T \x01(\bR\borphaned\"X\n" +
 	"\aOutcome\x12\b\n" +
 	"\x04OPEN\x10\x00\x12\r\n" +
 	"\tCOMPLETED\x10\x01\x12\n" +

@@ -173,6 +173,7 @@ class Record:
     retried: bool = False
     after_failure: bool = False
     handler: bool = False
+    orphaned: bool = False  # This value is matched like an after_failure record, but does not depend on the failure.
     held: bool = False
     undecided: bool = False
     same_as: str = ""
@@ -201,6 +202,8 @@ class Record:
             record.key = call.key
         if call.after_failure:
             record.after_failure, record.handler = True, call.handler
+        elif call.orphaned:
+            record.after_failure = record.orphaned = True
         if record.outcome != COMPLETED:
             record.held, record.not_happened = call.held, call.not_happened
             if call.undecided:  # It has never run, so the code may skip it.
