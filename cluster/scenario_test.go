@@ -90,6 +90,23 @@ func TestHeldHeartbeatAnswer(t *testing.T) {
 	})
 }
 
+// An isolated leader keeps its role until its lease ends, but cannot know whether another node has been elected.
+func TestIsolatedLeaderServesNoRead(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		defer c.stopAll()
+		l := c.leader()
+		c.mustPropose(l, "old")
+		l.isolate(true)
+		if _, open := l.p.Leadership.Current(); !open {
+			t.Fatal("the leader has stepped down before the read")
+		}
+		if _, err := read(l, time.Second); err == nil {
+			t.Fatal("the leader has served a read that no majority has confirmed")
+		}
+	})
+}
+
 // A process that stood still finds old answers in its sockets when it goes on.
 func TestPauseLeaderReadAfterResume(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
