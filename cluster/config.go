@@ -132,6 +132,8 @@ type Deps struct {
 	Exit func(code int, reason string)
 	// Kill ends the process without asking any of its threads.
 	Kill func()
+	// StopWatchdog stops the storage watchdog when it is closed. Only fault injection sets it.
+	StopWatchdog <-chan struct{}
 	// Listen and Dial connect peers; TCP if nil.
 	Listen func(addr string) (net.Listener, error)
 	Dial   func(ctx context.Context, addr string) (net.Conn, error)

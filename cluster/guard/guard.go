@@ -63,6 +63,8 @@ type Options struct {
 	Exit func(code int, reason string)
 	// Kill ends the process without asking any of its threads.
 	Kill func()
+	// StopWatchdog makes Run return when it is closed. Only fault injection sets it.
+	StopWatchdog <-chan struct{}
 	// Now is the clock; only its monotonic part counts.
 	Now func() time.Time
 	// Log gets warnings of slow calls.

@@ -220,6 +220,22 @@ func TestWatchdogLeavesManyShortCallsAlone(t *testing.T) {
 	})
 }
 
+func TestStoppedWatchdogDoesNotKill(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		stop := make(chan struct{})
+		g := New(Options{StopWatchdog: stop, Stderr: io.Discard, Kill: func() { t.Error("the watchdog killed the process") }})
+		go func() { _ = g.Run(t.Context()) }()
+		err := g.Do(OpLog, func() error {
+			close(stop)
+			time.Sleep(2 * DefaultFollower.Kill)
+			return nil
+		})
+		if err != nil {
+			t.Errorf("got %v from the slow call, want no error", err)
+		}
+	})
+}
+
 // A process that was stopped as a whole finds an old call when it goes on; the
 // disk may be healthy.
 func TestWatchdogDoesNotCountAPause(t *testing.T) {

@@ -23,6 +23,8 @@ func (g *Guard) Run(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
+		case <-g.opts.StopWatchdog:
+			return nil
 		case <-t.C:
 		}
 		now := g.opts.Now()

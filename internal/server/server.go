@@ -55,6 +55,8 @@ type Options struct {
 	// Exit ends the process, and Kill does so without asking any of its threads.
 	Exit func(code int, reason string)
 	Kill func()
+	// StopWatchdog stops the storage watchdog when it is closed. Only fault injection sets it.
+	StopWatchdog <-chan struct{}
 	// Stderr receives the reason for a storage failure before the process ends; os.Stderr if nil.
 	Stderr io.Writer
 	// SkipDrain ends the drain period early when it is closed. It may be nil.
@@ -241,7 +243,7 @@ func (n *Node) open(ctx context.Context, cfg Config, opts Options, waiting func(
 	n.parts, err = cluster.Open(ctx, n.clusterConfig(cfg, opts), cluster.Deps{
 		Log: opts.Log, Now: opts.Now, Wall: opts.Wall, Exit: opts.Exit, Kill: opts.Kill, Stderr: opts.Stderr, Version: opts.Version,
 		Connected: n.finder.connected, Suggest: n.finder.suggest, Waiting: waiting, Spans: n.spans.Observe,
-		CheckBootstrap: backup.NewBootstrapCheck(backupStore, n.clusterKeys, opts.Log),
+		CheckBootstrap: backup.NewBootstrapCheck(backupStore, n.clusterKeys, opts.Log), StopWatchdog: opts.StopWatchdog,
 	})
 	if err != nil {
 		n.finder.stop()

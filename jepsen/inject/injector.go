@@ -50,6 +50,7 @@ type Injector struct {
 	shadow *disk.FaultFS // injects faults into the backup directory
 	backup atomic.Pointer[sharedDir]
 	path   string
+	lost   chan struct{} // closed when a power loss begins
 	offset atomic.Int64
 	fast   atomic.Int64 // start of the clock drift, in Unix nanoseconds; 0 without drift
 }
@@ -62,6 +63,7 @@ func Open(data string) (*Injector, error) {
 	}
 	f := disk.Faulty(withoutBolt{fs}, disk.Plan{Seed: uint64(time.Now().UnixNano())})
 	in := &Injector{FS: withBolt{f, fs}, fs: f, shadow: disk.Faulty(disk.Mem(), disk.Plan{Seed: uint64(time.Now().UnixNano())}), path: orderPath(data)}
+	in.lost = make(chan struct{})
 	for _, old := range []string{in.path, in.path + feltSuffix} { // left by an earlier process
 		if err := os.Remove(old); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return nil, err
@@ -79,6 +81,10 @@ func (in *Injector) BackupFS(dir string) disk.FS {
 	in.backup.Store(d)
 	return d
 }
+
+// PowerLost returns a channel that is closed when a power loss begins. The server must then stop its storage watchdog.
+// Disk calls block while the Injector rewrites the files, and a kill at that time could destroy synced data.
+func (in *Injector) PowerLost() <-chan struct{} { return in.lost }
 
 // Wall returns the wall clock time, including any injected jump or drift.
 func (in *Injector) Wall() time.Time {
@@ -121,6 +127,7 @@ func (in *Injector) do(order string) {
 	in.shadow.Clear()
 	switch order {
 	case power:
+		close(in.lost)
 		if d := in.backup.Load(); d != nil {
 			d.losePower()
 		}

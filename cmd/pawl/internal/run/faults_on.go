@@ -22,6 +22,7 @@ func breakable(cfg server.Config, opts *server.Options) error {
 		return err
 	}
 	opts.FS, opts.Wall, opts.FastMaintenance = b.FS, b.Wall, b.FastMaintenance
+	opts.StopWatchdog = b.PowerLost()
 	if cfg.Backup != "" {
 		opts.BackupFS = b.BackupFS(cfg.Backup) // ignored for a bucket
 	}
