@@ -1,11 +1,7 @@
 package proxy
 
 import (
-	"crypto/tls"
-	"crypto/x509"
 	"fmt"
-	"net/http"
-	"os"
 	"slices"
 	"testing"
 
@@ -33,12 +29,7 @@ func TestMCPClientDiscoversItsProviderBehindNginx(t *testing.T) {
 		Source: fmt.Sprintf(`{"name":"sso","issuer":%q,"audiences":[%q],"scopes":["tools"]}`, issuer, endpoint)})
 	check(t, err)
 
-	certificate, err := os.ReadFile(proxy.CAFile)
-	check(t, err)
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(certificate)
-	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}}
-	defer client.CloseIdleConnections()
+	client := newHTTPClient(t, proxy)
 	response, err := client.Post(endpoint, "application/json", nil)
 	check(t, err)
 	defer response.Body.Close()
