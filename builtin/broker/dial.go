@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"time"
 
 	"github.com/pawlhq/pawl/builtin/web"
 	"github.com/pawlhq/pawl/fsm/def"
@@ -49,9 +50,16 @@ func (d *dialer) note(ctx context.Context, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.well = err == nil
-	if err == nil || ctx.Err() == nil || d.last == nil {
+	if err == nil || !expired(ctx) || d.last == nil {
 		d.last = err
 	}
+}
+
+// expired reports whether ctx has ended or passed its deadline. Package net reads the deadline itself, so a dial can
+// time out before ctx.Err is set.
+func expired(ctx context.Context) bool {
+	deadline, ok := ctx.Deadline()
+	return ctx.Err() != nil || ok && !time.Now().Before(deadline)
 }
 
 // answers says whether the other side has answered and nothing was wrong since.
