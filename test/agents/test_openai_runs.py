@@ -297,7 +297,7 @@ def test_text_is_published_only_if_the_guardrail_passes(sandbox, agent, publish)
 
 @pytest.mark.filterwarnings("error::pytest.PytestUnraisableExceptionWarning")
 @pytest.mark.parametrize("cancels", [False, True])
-def test_a_background_check_stops_checked_text(sandbox, cancels):
+def test_a_background_check_stops_checked_text(sandbox, recwarn, cancels):
     async def check():
         return await answer(base.clone(instructions="moderate"))
 
@@ -315,6 +315,8 @@ def test_a_background_check_stops_checked_text(sandbox, cancels):
     play_moderated("block")
     (run := start(body)).result()
     assert (effects, streamed_texts(run)) == (["one"], [])
+    gc.collect()
+    assert [str(w.message) for w in recwarn if "RunResultStreaming" in str(w.message)] == []
 
 
 @pytest.mark.parametrize(

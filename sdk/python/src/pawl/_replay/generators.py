@@ -11,7 +11,8 @@ import contextvars
 import functools
 import gc
 import threading
-from typing import Any
+from collections.abc import Coroutine
+from typing import Any, NoReturn, cast
 
 from pawl._replay.branches import current_branch
 
@@ -34,7 +35,7 @@ def finalize(generator: Any) -> None:
     if branch is not None and not (is_framework or branch.machine.forward_only):
         _close_now(generator)
     elif branch is None or branch.machine.stopping or threading.get_ident() in _collecting:
-        contextvars.Context().run(_close_outside_function, generator)
+        contextvars.Context().run(_close_outside_function, generator, is_framework)
     elif (loop := asyncio._get_running_loop()) is not None:
         loop.create_task(_close(generator, is_framework), shares_scope=True)  # type: ignore[call-arg]
 
@@ -52,10 +53,21 @@ def _close_now(generator: Any) -> None:
         generator.aclose().send(None)
 
 
-def _close_outside_function(generator: Any) -> None:
+class _EndedLoop:
+    """Refuses the tasks of a framework's cleanup. Without any loop, Python would warn that they were never awaited."""
+
+    def create_task(self, coroutine: Coroutine[Any, Any, Any], **_: Any) -> NoReturn:
+        coroutine.close()
+        raise RuntimeError("no running event loop")
+
+    def __getattr__(self, name: str) -> NoReturn:
+        raise RuntimeError("no running event loop")
+
+
+def _close_outside_function(generator: Any, is_framework: bool) -> None:
     """Runs the cleanup until its first wait. Its time differs in each replay, so it must not affect any function."""
     loop = asyncio._get_running_loop()
-    asyncio._set_running_loop(None)
+    asyncio._set_running_loop(cast(asyncio.AbstractEventLoop, _EndedLoop()) if is_framework else None)
     try:
         with contextlib.suppress(Exception, asyncio.CancelledError):
             _close_now(generator)
