@@ -109,9 +109,6 @@ func (w *World) Retry(e *Exec, resume bool) error {
 	if !e.unsuccessful() || len(e.tasks) == 0 || e.halted() {
 		return refuse("execution %s is %s", e.Key(), e.Status)
 	}
-	if !e.retriable() {
-		return refuse("nothing to retry in %s", e.Key())
-	}
 	for deeper := resume; deeper; {
 		deeper = false
 		failed := e.failed()
@@ -119,11 +116,14 @@ func (w *World) Retry(e *Exec, resume bool) error {
 			failed = slices.Insert(failed, 0, e.blamed)
 		}
 		for _, t := range failed {
-			if t.failedChild() && !t.Child.halted() && (t.Child.retriable() || t.Child.stoppedFromOutside()) {
+			if t.failedChild() && !t.Child.halted() && (len(t.Child.failed()) > 0 || t.Child.Status == "TIMED_OUT") {
 				e, deeper = t.Child, true
 				break
 			}
 		}
+	}
+	if len(e.failed()) == 0 && e.Status != "TIMED_OUT" {
+		return refuse("nothing to retry in %s", e.Key())
 	}
 	if e.haltedAbove() {
 		return refuse("an ancestor of %s has compensated", e.Key())
@@ -135,13 +135,6 @@ func (w *World) Retry(e *Exec, resume bool) error {
 }
 
 func (t *Task) failedChild() bool { return t.Child != nil && !t.Child.gone && t.Child.unsuccessful() }
-
-// stoppedFromOutside reports whether the execution has begun, and was terminated by something other than its own steps.
-func (e *Exec) stoppedFromOutside() bool {
-	return e.Status == "TERMINATED" && e.blamed == nil && len(e.tasks) > 0
-}
-
-func (e *Exec) retriable() bool { return len(e.failed()) > 0 || e.Status == "TIMED_OUT" }
 
 // retry makes the next attempts in an execution.
 func (e *Exec) retry() {

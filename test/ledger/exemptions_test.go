@@ -118,7 +118,14 @@ func (e *evidence) mayReplace(op operation, id string) bool {
 	}
 	return slices.ContainsFunc(e.ancestry(id), func(x *apiv1.GetExecutionResponse) bool {
 		compensated := slices.ContainsFunc(x.Tasks, func(t *apiv1.Task) bool { return t.Compensation })
-		return !e.completed(x.Execution.Id) && op.action == "retry" && (compensated || e.json)
+		return !e.completed(x.Execution.Id) && op.action == "retry" && (compensated || e.json) || e.json && terminatedBetweenSteps(x)
+	})
+}
+
+// terminatedBetweenSteps reports whether an execution has no task that a retry could resume.
+func terminatedBetweenSteps(x *apiv1.GetExecutionResponse) bool {
+	return x.Execution.Status == apiv1.Execution_TERMINATED && !slices.ContainsFunc(x.Tasks, func(t *apiv1.Task) bool {
+		return !t.Retried && (t.Status == apiv1.Task_CANCELED || t.Status == apiv1.Task_TIMED_OUT) || failed(t)
 	})
 }
 

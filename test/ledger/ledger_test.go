@@ -62,7 +62,7 @@ var regressionSeeds = []uint64{
 	111560, // the oracle: a rerun from a clean-up call repeats a method that was still running
 	111619, // UUIDs whose calls a failure has prevented, in the second replay after a retry
 
-	498740375417, // JSON: a retry resumes a child that was terminated between two steps
+	498740375417, // the oracle: a retry replaces a JSON child that was terminated between two steps
 }
 
 // required lists the actions and outcomes that must occur in a run of the default size. Otherwise a cluster that

@@ -46,6 +46,29 @@ func TestOnlyAConfirmedPlanAllowsARepeatedPayment(t *testing.T) {
 	}
 }
 
+func TestRecoveryReplacesOnlyAJSONChildWithoutATaskToResume(t *testing.T) {
+	for _, c := range []struct {
+		last                     apiv1.Task_Status
+		json, confirmed, allowed bool
+	}{
+		{apiv1.Task_COMPLETED, true, true, true},
+		{apiv1.Task_COMPLETED, true, false, false},
+		{apiv1.Task_COMPLETED, false, true, false},
+		{apiv1.Task_CANCELED, true, true, false},
+	} {
+		e := failedChild()
+		child := e.executions["child"]
+		e.json, child.Execution.Status = c.json, apiv1.Execution_TERMINATED
+		child.Tasks = append(child.Tasks, &apiv1.Task{Id: "t2", ExecutionId: "child", Ref: "ship", Status: c.last})
+		group := &apiv1.RepairGroup{Action: apiv1.RepairGroup_NEW_KEY, Count: 1, Calls: []*apiv1.PlannedCall{{TaskId: "t1"}}, NeedsConfirmation: c.confirmed}
+		e.applyPlan(operation{disturbance: disturbance{action: "recover"}}, &apiv1.RepairPlan{NeedsConfirmation: c.confirmed, Groups: []*apiv1.RepairGroup{group}})
+		_, p := e.apply(request{Item: "p1", Key: "b"}, e.program)
+		if v := e.checkCount(p); (v == nil) != c.allowed {
+			t.Errorf("got the violation %v for %+v", v, c)
+		}
+	}
+}
+
 func TestUnknownOutcomeMustBeListedWithItsKey(t *testing.T) {
 	for key, valid := range map[string]bool{"a": true, "b": false} {
 		e := failedChild()

@@ -49,6 +49,9 @@ func (p *Planner) resume(e *state.Execution, t *state.Task, mode state.RevivalMo
 	case owner.Child.IsZero(), found && c.Parent != owner.ID && !resumable: // the latter has joined an execution by its key
 		p.add(types.RepairSameKey, e, t, false)
 	case !found, !resumable && (mode == state.ReviveRetry || owner != t || mustBeReplaced(s, c)):
+		if found {
+			p.noteUnresumableChild(e, c)
+		}
 		p.replaceChild(e, owner)
 	case owner != t && !keepsPreviousChild(s, e, owner):
 		p.replaceChild(e, owner)

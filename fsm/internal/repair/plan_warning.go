@@ -62,6 +62,7 @@ func (p *Planner) addWarnings(c *state.Change) {
 	p.warnOfLostMessages(c)
 	p.warnOfOtherCode(c)
 	p.warnOfOtherCompensations(c)
+	p.warnOfDismissedWork(c)
 	if p.keptLater > 0 {
 		p.Warn(command.Join("the rerun keeps the results of ", state.Plural(p.keptLater, "later call", "later calls"),
 			" in other batch items or branches (add `--all-later` to repeat every later call)"))
@@ -131,6 +132,38 @@ func (p *Planner) warnOfOtherCompensations(c *state.Change) {
 	if n := e.FailedCompensations() - 1; n > 0 {
 		p.Warn(command.Join("the rerun also runs ", state.Plural(n, "other compensation", "other compensations"), ", whose work may still be valid ",
 			"(`pawl execution compensate ", e.ID.String(), " --dry-run` lists them; use its `--run` instead, or first its `--dismiss`)"))
+	}
+}
+
+// retriesNameManualWork is the State version from which the plan of a retry names the work that it cannot know to be
+// undone.
+const retriesNameManualWork = command.Version20
+
+// warnOfDismissedWork covers a retry that keeps the work of a dismissed compensation. A dismissal does not record whether
+// the work must stay in effect, or was undone by hand.
+func (p *Planner) warnOfDismissedWork(c *state.Change) {
+	if c.Op != state.OpRetry || !p.S.Since(retriesNameManualWork) {
+		return
+	}
+	for _, id := range slices.Concat([]types.ExecID{c.E.ID}, p.resumed.Relatives) {
+		if e, _ := p.S.Find(id); flow.HasDismissal(e) {
+			p.Warn(command.Join("a compensation of execution ", id.String(), " was dismissed, and the retry assumes that its work is still in effect ",
+				"(if you have undone that work yourself, review `pawl execution restart ", id.String(), " --dry-run` instead)"))
+			return
+		}
+	}
+}
+
+// noteUnresumableChild explains why ResumeSubworkflows replaces a JSON child that has ended between two steps. Resuming
+// it would break released programs that undo the child's work, and rely on the new child to repeat it.
+func (p *Planner) noteUnresumableChild(e, child *state.Execution) {
+	s := p.S
+	if !s.Since(retriesNameManualWork) || e.Function != nil || child.Function != nil || child.Status != types.Terminated || mustBeReplaced(s, child) || s.HasNoTasks(child) {
+		return
+	}
+	if left := p.Left; !retriable(s, child, &left) {
+		p.Note(command.Join("child ", child.ID.String(), " has no failed or canceled task, so even `--resume-children` starts a new child ",
+			"(unless its completed steps have been undone or are safe to repeat, finish the work yourself instead)"))
 	}
 }
 

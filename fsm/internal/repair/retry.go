@@ -116,7 +116,7 @@ func deepestFailed(s *state.State, e *state.Execution) (*state.Execution, *comma
 		t, _ := scanFailed(s, e, &left, func(t *state.Task) bool {
 			c, ok := s.Find(t.Child)
 			return ok && e.Function == nil && c.Parent == t.ID && s.NodeOf(e, t.Node).Kind == def.SubWorkflow &&
-				!mustBeReplaced(s, c) && (retriable(s, c, &left) || stoppedFromOutside(s, c))
+				!mustBeReplaced(s, c) && retriable(s, c, &left)
 		})
 		if t == nil {
 			return e, nil
@@ -128,15 +128,6 @@ func deepestFailed(s *state.State, e *state.Execution) (*state.Execution, *comma
 		e = c
 	}
 	return e, nil
-}
-
-// retriesResumeStoppedChildren is the version from which ResumeSubworkflows resumes a child without a failed task.
-const retriesResumeStoppedChildren = command.Version20
-
-// stoppedFromOutside reports whether the JSON execution e has begun, and was terminated by something other than its own
-// steps. If that happened between two steps, it has no task to retry, but a new child would repeat its completed steps.
-func stoppedFromOutside(s *state.State, e *state.Execution) bool {
-	return s.Since(retriesResumeStoppedChildren) && e.Status == types.Terminated && e.FailedTask == 0 && e.Function == nil && !s.HasNoTasks(e)
 }
 
 // scanFailed finds the first record that did not succeed and may be tried again.
