@@ -212,6 +212,13 @@ func (e *evidence) allowedRecoveries() int {
 			count *= n.N
 		}
 	}
+	// TypeScript can omit the failures of a nested batch that the function no longer awaits. Listing them would also list
+	// those of a background helper whose work a fallback has done.
+	for _, n := range e.program.find(is("all", "each")) {
+		if e.sharesBranches && len(n.find(concurrent)) > 1 {
+			count += max(n.N, len(n.Body))
+		}
+	}
 	return count
 }
 

@@ -109,34 +109,6 @@ test('a failure lists the failures of a batch that no code has awaited', async (
   }
 })
 
-test('a failure lists the failures of a batch whose first error is the end of the function', async () => {
-  const batches = [
-    () => pawl.each([1, 2], (i) => a(i)),
-    () => Promise.all([a(1), a(2)]),
-    () => Promise.all([1, 2].map(async (i) => void (await a(i)))),
-  ]
-  for (const batch of batches) {
-    for (const start of [batch, async () => void (await batch()), () => pawl.spawn(batch)]) {
-      const story = new Story(() => inOrder([b(0), start()]))
-      await story.replay()
-      assert.equal(await story.end(failed('b')), '!a !a__2')
-      await story.interrupt('a')
-      await story.end(failed('a__2'))
-      assert.deepEqual(failedCalls(story), ['b', 'a__2'])
-    }
-  }
-})
-
-test('a failure lists an error that has passed from one unawaited helper to another', async () => {
-  const helpers = () => inOrder([1, 2].map(async (i) => void (await a(i))))
-  const story = new Story(() => inOrder([b(0), helpers()]))
-  await story.replay()
-  await story.end(failed('a__2'))
-  await story.end(['a', 0])
-  await story.end(failed('b'))
-  assert.deepEqual(failedCalls(story), ['b', 'a__2'])
-})
-
 test('a failure lists the cause of an error that a helper has received from a branch', async () => {
   const wrap = (cause: unknown) => Promise.reject(new pawl.Terminal('wrapped', { cause }))
   const helper = async () => void (await pawl.spawn(() => a(0).catch(wrap)))

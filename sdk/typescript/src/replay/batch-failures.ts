@@ -1,4 +1,4 @@
-import { CallError, Dropped, findCause, isCanceled, StepFailed } from '../errors.js'
+import { CallError, findCause, isCanceled } from '../errors.js'
 import { Slot } from './branch.js'
 import { LazyMap, LazyWeakMap } from './lazy.js'
 
@@ -10,7 +10,7 @@ export class BatchFailures {
   /** The errors of the futures and async helpers that no code has awaited. */
   readonly unread = new LazyMap<Slot | Promise<unknown>, unknown>()
   /** Maps the error that a batch has thrown to the errors or slots of its items. The lists can still grow. */
-  private readonly suppressed = new LazyWeakMap<CallError | Dropped, Set<readonly unknown[]>>()
+  private readonly suppressed = new LazyWeakMap<CallError, Set<readonly unknown[]>>()
   private readonly entries = new LazyWeakMap<CallError, number>()
 
   /** Stores the journal entry of a failed call. */
@@ -26,14 +26,8 @@ export class BatchFailures {
 
   /** Stores the errors or slots of a batch that throws one error. */
   noteBatch(outcomes: readonly unknown[], thrown = outcomes[0]): void {
-    const cause = batchCause(thrown)
+    const cause = findCause(thrown, CallError)
     if (cause) this.suppressed.set(cause, (this.suppressed.get(cause) ?? new Set()).add(outcomes))
-  }
-
-  /** Reports whether an error comes from a failed call, or from an interrupted batch whose other items can still fail. */
-  mayReportFailure(error: unknown): boolean {
-    const cause = batchCause(error)
-    return cause instanceof Dropped ? this.suppressed.get(cause) !== undefined : Boolean(findCause(error, StepFailed))
   }
 
   /** Collects the errors that Promise.all discards. It must be called before the native method. */
@@ -72,18 +66,14 @@ export class BatchFailures {
     const batches = new Set([outcomes])
     for (const batch of batches) {
       for (const outcome of batch) {
-        const cause = batchCause(outcome instanceof Slot ? unhandledError(outcome) : outcome)
+        const cause = findCause(outcome instanceof Slot ? unhandledError(outcome) : outcome, CallError)
         if (!cause || isCanceled(cause)) continue
-        if (cause instanceof CallError) errors.add(cause)
+        errors.add(cause)
         for (const nested of this.suppressed.get(cause) ?? []) batches.add(nested)
       }
     }
     return [...errors]
   }
-}
-
-function batchCause(error: unknown): CallError | Dropped | undefined {
-  return findCause(error, CallError) ?? findCause(error, Dropped)
 }
 
 /** Returns the error of a slot if only Promise.all has waited for it. Other code may have handled the error. */

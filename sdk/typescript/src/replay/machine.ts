@@ -1,6 +1,6 @@
 // Runs the code of a durable function against its recorded calls, without I/O.
 // docs/internals/protocol.md specifies the rules.
-import { BadSignal, Canceled, Dropped, findCause, isCanceled, reasonOf } from '../errors.js'
+import { BadSignal, Canceled, Dropped, findCause, isCanceled, reasonOf, StepFailed } from '../errors.js'
 import { CallKind, CallNote_Kind, FunctionRules, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
 import { callingLine } from '../stack.js'
 import type { Ending, NewCall } from '../work-stream/messages.js'
@@ -415,7 +415,7 @@ export class Machine {
     if (failed) slot.onError?.(value)
     slot.onError = undefined
     const isWork = slot instanceof Branch || (slot instanceof Call && isEffect(slot.call.kind))
-    if (failed && isWork && slot.waitCount === 0 && this.batchFailures.mayReportFailure(value))
+    if (failed && isWork && slot.waitCount === 0 && findCause(value, StepFailed))
       this.batchFailures.unread.set(slot, value)
     if (failed && findCause(value, Canceled)) slot.canceledBy = this.cancellation.count
     if (slot instanceof Call) {

@@ -11,10 +11,6 @@ export class Rejections {
   /** The promises that the latest microtask of the watched turn has settled. */
   private latest: Promise<unknown>[] = []
   private stopWatching: (() => void) | undefined
-  /** The code has received the error of a failed call. An async helper can throw it again in any later turn. */
-  private hasFailure = false
-  /** The current turn throws a call's error. */
-  private throws = false
 
   constructor(private readonly machine: Machine) {}
 
@@ -28,20 +24,13 @@ export class Rejections {
     if (this.machine.cancellation.skippedEffect(branch.value)) this.ended.add(branch)
   }
 
-  /** Watches the turn if a failed call has caused the value that the code is about to receive, or an earlier one. */
-  watchFailure(value: unknown): void {
-    if (findCause(value, StepFailed)) this.hasFailure = this.throws = true
-    if (this.hasFailure) this.watch()
+  /** Watches the turn if a failed call has caused the error that the code is about to receive. */
+  watchFailure(error: unknown): void {
+    if (findCause(error, StepFailed)) this.watchTurn()
   }
 
-  /** Watches a turn that throws a call's error. */
+  /** Watches a turn that throws a call's error. A promise that the last microtask of the turn rejects has no handler. */
   watchTurn(): void {
-    this.throws = true
-    this.watch()
-  }
-
-  /** A promise that the last microtask of a watched turn rejects has no handler. */
-  private watch(): void {
     let newMicrotask = false
     this.stopWatching ??= v8.promiseHooks.createHook({
       before: () => void (newMicrotask = true),
@@ -60,12 +49,10 @@ export class Rejections {
     this.stopWatching()
     this.stopWatching = undefined
     const madeCall = this.machine.created.length > 0 // Such a call may be a fallback.
-    const { throws } = this
-    this.throws = false
     for (const promise of this.latest.splice(0)) {
       promise.catch((error: unknown) => {
-        if (throws && findCause(error, Canceled)) this.addPromise(promise, error)
-        else if (!madeCall && this.machine.batchFailures.mayReportFailure(error)) this.addFailure(promise, error)
+        if (findCause(error, Canceled)) this.addPromise(promise, error)
+        else if (!madeCall && findCause(error, StepFailed)) this.addFailure(promise, error)
       })
     }
     return true
