@@ -267,7 +267,7 @@ func TestUnreadableSignalIsKept(t *testing.T) {
 		s.Skip(time.Hour)
 		stop()
 		s.deployed(shipping[string](unhandled))
-		s.Skip(time.Hour)
+		s.must(e.Retry(s.ctx))
 		if duplicate, err := e.SignalWithKey(s.ctx, "shipped", "k", "P7"); !duplicate {
 			t.Errorf("the repeated key is no duplicate: %v", err)
 		}

@@ -124,13 +124,15 @@ func TimerLateness(s *state.State) types.Millis {
 	return max(0, s.Now-k.At)
 }
 
-// NextOffer returns the time at which the wait t offers its unreadable signals to the code again, or 0.
+// KeepsUnreadable reports whether t is an open wait with signals that it can offer to the code again.
+func KeepsUnreadable(s *state.State, e *state.Execution, t *state.Task) bool {
+	return t.Retry != 0 && t.Place == state.PlaceWaiting && e.IsCall(t) && s.CallOf(t).Call.Unreadable().Waiting() > 0
+}
+
+// NextOffer returns the time at which the overdue wait t offers its unreadable signals to the code again, or 0.
 func NextOffer(s *state.State, e *state.Execution, t *state.Task) types.Millis {
-	if t.Retry == 0 || t.Place != state.PlaceWaiting || !e.IsCall(t) {
+	if !KeepsUnreadable(s, e, t) {
 		return 0
 	}
-	if x := s.CallOf(t).Call.Unreadable(); x.Waiting() > 0 {
-		return x.NextOffer
-	}
-	return 0
+	return s.CallOf(t).Call.Unreadable().NextOffer
 }

@@ -56,8 +56,8 @@ func (x *Explainer) fateOfSignals(e *state.Execution, t *state.Task, u state.Unr
 }
 
 func keptSignalAdvice(e *state.Execution) advice.Text {
-	return advice.Join("The wait keeps the signal. If its type is wrong, deploy a fix, which receives the signal later, or at once with ",
-		state.AdviseRetry(e.ID).If("the cause is fixed"), ". If the sender is wrong, send a valid signal.")
+	return advice.Join("The wait keeps the signal. If its type is wrong, deploy a fix, and deliver the signal with ",
+		state.AdviseRetry(e.ID).If("the cause is fixed"), " instead of sending it again. If the sender is wrong, send a valid signal.")
 }
 
 // overdueAdvice explains a wait that has stalled instead of timing out.

@@ -12,16 +12,16 @@ import (
 	"github.com/pawlhq/pawl/fsm/types"
 )
 
-// The wait of a forward-only function keeps the signals that its code has rejected, because the code may be wrong. The
-// server cannot see a fix. It therefore offers them again from time to time, by returning them to the inbox.
+// The wait of a forward-only function keeps the signals that its code has rejected, because the code may be wrong. It offers
+// them again, by returning them to the inbox, after a retry, at its deadline, and periodically once it is overdue. An earlier
+// offer could deliver a signal twice, because the senders of released programs send it again after the fix.
 
 const (
 	// maxUnreadable limits the kept signals of one wait, because each offer replays the function once for each of them.
 	maxUnreadable = 16
-	// The delay before an offer is an eighth of the time for which the wait has kept a signal, within these limits.
-	minOfferDelay        types.Millis = 5000
-	maxOfferDelay        types.Millis = 24 * 3_600_000
-	maxOverdueOfferDelay types.Millis = 300_000
+	// The delay before a periodic offer is an eighth of the time for which the wait has been overdue, within these limits.
+	minOfferDelay types.Millis = 5000
+	maxOfferDelay types.Millis = 300_000
 )
 
 func keepsSignals(s *state.State, e *state.Execution) bool {
@@ -56,14 +56,9 @@ func keepUnreadable(s *state.State, e *state.Execution, t *state.Task, reason st
 		default:
 			x.Discarded++
 		}
-		if x.Caught = false; x.Since == 0 {
-			x.Since = s.Now
+		if x.Caught = false; x.Overdue {
+			x.NextOffer = s.Now + min(max((s.Now-x.Since)/8, minOfferDelay), maxOfferDelay)
 		}
-		limit := maxOfferDelay
-		if x.Overdue {
-			limit = maxOverdueOfferDelay
-		}
-		x.NextOffer = s.Now + min(max((s.Now-x.Since)/8, minOfferDelay), limit)
 	})
 	return offered
 }
@@ -116,8 +111,8 @@ func OfferUnreadable(s *state.State, r *state.Run, t *state.Task) bool {
 
 // OfferDueSignals calls OfferUnreadable if the next offer or the deadline of the wait t has come, and reports whether it did.
 func OfferDueSignals(s *state.State, e *state.Execution, t *state.Task) bool {
-	next := dispatch.NextOffer(s, e, t)
-	if next == 0 || next > s.Now && (t.Ready == 0 || t.Ready > s.Now) {
+	isDue := func(at types.Millis) bool { return at != 0 && at <= s.Now }
+	if !dispatch.KeepsUnreadable(s, e, t) || !isDue(dispatch.NextOffer(s, e, t)) && !isDue(t.Ready) {
 		return false
 	}
 	r := flow.Enter(s, e)

@@ -110,7 +110,7 @@ type UnreadableSignals struct {
 	Kept      []UnreadableSignal
 	Discarded uint32 // the number of signals that exceeded the limit of Kept
 	Reason    string // of the newest rejection
-	// Since is the time of the first rejection or of the withdrawn timeout, and NextOffer the time at which the code gets Kept again.
+	// Since is the time of the withdrawn timeout, and NextOffer the time at which the code gets Kept again. Both are 0 until the wait is Overdue.
 	Since, NextOffer types.Millis
 	// Overdue means that the wait has stalled instead of timing out, and GivenUp that an operator has then let it time out.
 	Overdue, GivenUp bool
