@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pawlhq/pawl/fsm/advice"
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/internal/build"
@@ -148,7 +149,7 @@ func (p *Planner) warnOfDismissedWork(c *state.Change) {
 	for _, id := range slices.Concat([]types.ExecID{c.E.ID}, p.resumed.Relatives) {
 		if e, _ := p.S.Find(id); flow.HasDismissal(e) {
 			p.Warn(command.Join("a compensation of execution ", id.String(), " was dismissed, and the retry assumes that its work is still in effect ",
-				"(if you have undone that work yourself, review `pawl execution restart ", id.String(), " --dry-run` instead)"))
+				"(if you have undone that work yourself, review ", advice.To("execution restart", id.String()).WithSwitch("dry-run").Excerpt(), " instead)"))
 			return
 		}
 	}
