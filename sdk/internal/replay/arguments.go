@@ -115,16 +115,22 @@ func EqualJSON(a, b any) bool {
 	return !differs
 }
 
-// equalScalars treats 1 and 1.0 as equal, and compares integers exactly. b must not be an array or an object.
+// equalScalars treats 1 and 1.0 as equal, but not two numbers that only round to the same float64.
+// b must not be an array or an object.
 func equalScalars(a, b any) bool {
 	x, isNumber := a.(json.Number)
 	y, _ := b.(json.Number)
 	if isNumber && y != "" && strings.ContainsAny(string(x+y), ".eE") {
 		first, _ := x.Float64()
 		second, _ := y.Float64()
-		return first == second
+		return first == second && significantDigits(x) == significantDigits(y)
 	}
 	return b == a
+}
+
+func significantDigits(n json.Number) string {
+	mantissa, _, _ := strings.Cut(strings.ToLower(string(n)), "e")
+	return strings.Trim(strings.Replace(mantissa, ".", "", 1), "-0")
 }
 
 // FieldOf returns the declaration of an object's field, or nil. It ignores case, as encoding/json does.
