@@ -23,8 +23,9 @@ const (
 // DeclareFields stores the fields that a worker's code declares for its inputs and results. Those of a build take effect
 // when the build is promoted.
 type DeclareFields struct {
-	Build  string
-	Domain string // of the worker
+	Build string
+	// Domain and Application belong to a worker without a build. Either may be empty.
+	Domain, Application string
 	// Program distinguishes programs without a build that have steps with the same name. It may be empty.
 	Program  string
 	Payloads []PayloadFields
@@ -35,10 +36,12 @@ func (c *DeclareFields) fields(f *store.Codec) {
 	store.Str(f, 2, &c.Domain)
 	store.Str(f, 3, &c.Program)
 	store.List(f, 4, &c.Payloads, (*PayloadFields).Fields)
+	store.Str(f, 5, &c.Application)
 }
 
 func (c *DeclareFields) validate() *Rejection {
-	size, rej := 0, FirstRejection(checkOptionalBuild(c.Build), CheckName("domain", c.Domain, false), CheckName("program", c.Program, false))
+	size, rej := 0, FirstRejection(checkOptionalBuild(c.Build), CheckName("domain", c.Domain, false), CheckName("program", c.Program, false),
+		CheckName("application", c.Application, false))
 	for _, p := range c.Payloads {
 		size += p.Size()
 		rej = FirstRejection(rej, CheckName("name", p.Name, true), CheckName("request", p.Request, false), checkFields("fields.input", p.Input), checkFields("fields.result", p.Result))

@@ -25,6 +25,7 @@ const (
 // Declarer identifies the code that declares a type.
 type Declarer struct {
 	Program string
+	Source  state.FieldSource
 	// Secondary means that other code receives most work, as it does beside a canary or a worker with a domain.
 	Secondary bool
 }
@@ -93,24 +94,27 @@ func historyWith(s *state.State, site state.PayloadSite, declaration string, ear
 	}
 	current := withCurrent(old.Current, state.ProgramFields{Program: by.Program, Declaration: declaration}, by.Secondary)
 	isListed := slices.Contains(current, state.ProgramFields{Program: by.Program, Declaration: declaration})
-	if isListed && slices.Equal(current, old.Current) {
-		return old, false
-	}
 	h := old
+	if declaration != "" {
+		h.Changes = withSource(h.Changes, declaration, by.Source)
+	}
+	if isListed && slices.Equal(current, old.Current) {
+		return h, !slices.EqualFunc(h.Changes, old.Changes, hasSameSources)
+	}
 	paths, _ := fields.Flatten(declaration)
 	for _, other := range slices.Backward(earlier) {
 		if otherPaths, _ := fields.Flatten(other); !slices.Equal(otherPaths, paths) {
-			h.Changes = withFields(s, h.Changes, other, "")
+			h.Changes = withFields(s, h.Changes, other, "", state.FieldSource{})
 		}
 	}
 	if declaration != "" {
-		h.Changes = withFields(s, h.Changes, declaration, predecessorOf(old.Current, by.Program))
+		h.Changes = withFields(s, h.Changes, declaration, predecessorOf(old.Current, by.Program), by.Source)
 	}
 	h.Current, h.Defaults = current, withDefaults(h.Defaults, declaration, site.Role)
 	if !slices.Equal(deployedFields(h), deployedFields(old)) {
 		h.CurrentSince = s.Now
 	}
-	changed = !slices.Equal(h.Current, old.Current) || len(h.Changes) != len(old.Changes) || len(h.Defaults) != len(old.Defaults)
+	changed = !slices.Equal(h.Current, old.Current) || !slices.EqualFunc(h.Changes, old.Changes, hasSameSources) || len(h.Defaults) != len(old.Defaults)
 	return shortened(h), changed
 }
 
@@ -153,34 +157,38 @@ func predecessorOf(current []state.ProgramFields, program string) string {
 
 // withFields appends the fields of a declaration unless the history has that set. After a rollback, the newest set is not
 // the predecessor. It then appends the predecessor again, so that every change belongs to one deployment.
-func withFields(s *state.State, changes []state.FieldChange, declaration, predecessor string) []state.FieldChange {
+func withFields(s *state.State, changes []state.FieldChange, declaration, predecessor string, source state.FieldSource) []state.FieldChange {
 	paths, _ := fields.Flatten(declaration)
-	if hasFields(changes, paths) {
+	if _, found := changeTo(changes, paths); found {
 		return changes
 	}
 	if before, _ := fields.Flatten(predecessor); predecessor != "" {
-		changes = withChange(s, changes, before)
+		first, _ := changeTo(changes, before)
+		changes = withChange(s, changes, before, first.Sources)
 	}
-	return withChange(s, changes, paths)
+	if source == (state.FieldSource{}) {
+		return withChange(s, changes, paths, nil)
+	}
+	return withChange(s, changes, paths, []state.FieldSource{source})
 }
 
-func withChange(s *state.State, changes []state.FieldChange, paths []string) []state.FieldChange {
+func withChange(s *state.State, changes []state.FieldChange, paths []string, sources []state.FieldSource) []state.FieldChange {
 	newest := newestFields(changes)
 	if len(changes) > 0 && slices.Equal(newest, paths) {
 		return changes
 	}
-	return append(slices.Clip(changes), state.FieldChange{At: s.Now, Added: without(paths, newest), Removed: without(newest, paths)})
+	return append(slices.Clip(changes), state.FieldChange{At: s.Now, Added: without(paths, newest), Removed: without(newest, paths), Sources: sources})
 }
 
-// hasFields reports whether one of the sets of a history equals paths.
-func hasFields(changes []state.FieldChange, paths []string) bool {
+// changeTo returns the first change of a history whose set equals paths.
+func changeTo(changes []state.FieldChange, paths []string) (_ state.FieldChange, found bool) {
 	var set []string
 	for _, c := range changes {
 		if set = applyChange(set, c); slices.Equal(set, paths) {
-			return true
+			return c, true
 		}
 	}
-	return false
+	return state.FieldChange{}, false
 }
 
 func applyChange(set []string, c state.FieldChange) []string {
@@ -219,7 +227,7 @@ func withDefaults(known []fields.Default, declaration string, role state.Payload
 // shortened merges the oldest changes until the history fits maxHistoryBytes. The last two sets always remain.
 func shortened(h state.FieldHistory) state.FieldHistory {
 	for len(h.Changes) > 2 && len(appendChanges(nil, h.Changes)) > maxHistoryBytes {
-		first := state.FieldChange{At: h.Changes[1].At, Added: applyChange(h.Changes[0].Added, h.Changes[1])}
+		first := state.FieldChange{At: h.Changes[1].At, Added: applyChange(h.Changes[0].Added, h.Changes[1]), Sources: h.Changes[1].Sources}
 		h.Changes = append([]state.FieldChange{first}, h.Changes[2:]...)
 	}
 	return h

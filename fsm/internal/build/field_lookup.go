@@ -28,9 +28,10 @@ func ResultHistory(s *state.State, e *state.Execution, f *state.Fragment, always
 		site = state.PayloadSite{Role: state.SignalPayload, Name: s.PlanOf(e).Name, Signal: f.Call.Name}
 		always = true // A replay with new code has not declared its type.
 	}
-	h, _ := s.FieldHistories.Get(site)
+	h := participantsOf(s, e, &f.Call, state.CodeName{Name: site.Name, Step: site.Role == state.StepResult}).historyAt(site)
 	if own != "" { // Another wait for the same name may have an unrelated type.
-		if paths, _ := fields.Flatten(own); !hasFields(h.Changes, paths) {
+		paths, _ := fields.Flatten(own)
+		if _, found := changeTo(h.Changes, paths); !found {
 			h, always = state.FieldHistory{Changes: []state.FieldChange{{Added: paths}}}, true
 		}
 	} else if site.Role == state.SignalPayload && !IsFirstWait(f.Call.Name, s.TaskAt(e, f.ID.Serial).Ref) {
@@ -45,9 +46,12 @@ func ResultHistory(s *state.State, e *state.Execution, f *state.Fragment, always
 // IsFirstWait reports whether ref is the reference name of a round's first call with a name.
 func IsFirstWait(name, ref string) bool { return ref == name || ref == command.Join(name, "__1") }
 
-// ArgumentHistory returns the history for the input that the call f has stored for a step.
-func ArgumentHistory(s *state.State, e *state.Execution, f *state.Fragment, step string, always bool) string {
-	h, _ := s.FieldHistories.Get(state.PayloadSite{Role: state.StepInput, Name: step})
+// ArgumentHistory returns the history for the input that the call f has stored for a step. worker is the application that
+// runs the step, or "" if that is unknown.
+func ArgumentHistory(s *state.State, e *state.Execution, f *state.Fragment, step, worker string, always bool) string {
+	p := participantsOf(s, e, &f.Call, state.CodeName{Name: step, Step: true})
+	p.worker = worker
+	h := p.historyAt(state.PayloadSite{Role: state.StepInput, Name: step})
 	if len(h.Changes) == 0 || len(h.Changes) == 1 && !always {
 		return ""
 	}
@@ -111,7 +115,7 @@ func WithoutRetiredFields(s *state.State, e *state.Execution, c *state.CallInfo,
 // inputHistory returns the history for the input of a forward-only function.
 func inputHistory(s *state.State, e *state.Execution, always bool) string {
 	p := s.PlanOf(e)
-	h, _ := s.FieldHistories.Get(state.PayloadSite{Role: state.FunctionInput, Name: p.Name, Version: p.Version})
+	h := participants{s: s, e: e, name: state.CodeName{Name: p.Name}}.historyAt(state.PayloadSite{Role: state.FunctionInput, Name: p.Name, Version: p.Version})
 	if len(h.Changes) == 0 || len(h.Changes) == 1 && !always {
 		return ""
 	}

@@ -49,10 +49,11 @@ func ChangesFields(s *state.State, c *command.DeclareFields) bool {
 
 // workerDeclarer identifies a worker without a build.
 func workerDeclarer(c *command.DeclareFields) build.Declarer {
+	by := build.Declarer{Program: c.Program, Source: state.FieldSource{Domain: c.Domain, Application: c.Application}}
 	if c.Domain != "" {
-		return build.Declarer{Program: command.Join(c.Domain, ":", c.Program), Secondary: true}
+		by.Program, by.Secondary = command.Join(c.Domain, ":", c.Program), true
 	}
-	return build.Declarer{Program: c.Program}
+	return by
 }
 
 // withPayloadFields adds the declarations that a build lacks. The first one stays, because a default may depend on the worker's environment.
@@ -68,7 +69,8 @@ func withPayloadFields(code state.BuildCode, c *command.DeclareFields) (_ state.
 
 // recordBuildFields adds the declarations of a build that receives work to their histories.
 func recordBuildFields(s *state.State, name string, canary bool) {
-	by := build.Declarer{Program: command.Join(build.ApplicationOf(name), "/"), Secondary: canary}
+	app := build.ApplicationOf(name)
+	by := build.Declarer{Program: command.Join(app, "/"), Source: state.FieldSource{Application: app}, Secondary: canary}
 	if canary {
 		by.Program = command.Join(by.Program, "canary")
 	}

@@ -52,7 +52,12 @@ type FieldHistory struct {
 type FieldChange struct {
 	At             types.Millis
 	Added, Removed []string
+	// Sources lists the code that has declared the resulting set. It is empty if the set applies everywhere.
+	Sources []FieldSource
 }
+
+// FieldSource is the domain and the application of code that declares a type. Either may be empty.
+type FieldSource struct{ Domain, Application string }
 
 // ProgramFields is the declaration of one program or application.
 type ProgramFields struct{ Program, Declaration string }
@@ -66,6 +71,10 @@ func fieldHistoryFields(f *store.Codec, k *PayloadSite, h *FieldHistory) {
 		store.Signed(f, 1, &c.At)
 		store.Each(f, 2, &c.Added, store.Str)
 		store.Each(f, 3, &c.Removed, store.Str)
+		store.List(f, 4, &c.Sources, func(x *FieldSource, f *store.Codec) {
+			store.Str(f, 1, &x.Domain)
+			store.Str(f, 2, &x.Application)
+		})
 	})
 	store.List(f, 6, &h.Defaults, func(d *fields.Default, f *store.Codec) {
 		store.Str(f, 1, &d.Path)

@@ -52,7 +52,7 @@ func (f *functions) RegisterSteps(ctx context.Context, req *apiv1.RegisterStepsR
 			return nil, err
 		}
 	}
-	declare := &fsm.DeclareFields{Domain: domain, Program: fsm.TruncateTo(req.Program, fsm.MaxName), Payloads: stepPayloads(req.Steps)}
+	declare := &fsm.DeclareFields{Domain: domain, Application: req.Application, Program: fsm.TruncateTo(req.Program, fsm.MaxName), Payloads: stepPayloads(req.Steps)}
 	unchecked, err := declarePayloads(ctx, f.node, declare)
 	for _, d := range res.Declarations {
 		if d.Warning == "" && slices.Contains(unchecked, d.Name) {
