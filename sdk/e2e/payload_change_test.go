@@ -267,7 +267,7 @@ func TestUnreadableSignalIsKept(t *testing.T) {
 		s.Skip(time.Hour)
 		stop()
 		s.deployed(shipping[string](unhandled))
-		s.must(e.Retry(s.ctx))
+		testwait.Until(t, "the resolution", func() bool { return e.Resolve(s.ctx, "shipped", pawl.ResolveAgain()) == nil })
 		if duplicate, err := e.SignalWithKey(s.ctx, "shipped", "k", "P7"); !duplicate {
 			t.Errorf("the repeated key is no duplicate: %v", err)
 		}

@@ -33,7 +33,7 @@ func (x *Explainer) stallDetails(e *state.Execution, t *state.Task, m *Remedy) (
 	}
 	switch {
 	case function.IsOverdueWait(x.S, e, t):
-		return advice.Join(text, x.buildOfFix(e, t), overdueAdvice(e, m))
+		return advice.Join(text, x.buildOfFix(e, t), overdueAdvice(e, x.S.CallOf(t).Call.Unreadable(), m))
 	case x.S.OptionsOfTask(e, t).Forward.Declined && m.Retry, function.HasDeclinedInput(x.S, e, t):
 		return advice.Join(text, x.buildOfFix(e, t), declinedAdvice(m))
 	case function.AwaitsCorrection(x.S, t):

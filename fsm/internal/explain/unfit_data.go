@@ -45,24 +45,29 @@ func (x *Explainer) fateOfSignals(e *state.Execution, t *state.Task, u state.Unr
 	case u.Caught:
 		return advice.Join(" The code has received an error instead.")
 	case e.Over(t):
-		return advice.Join(" The wait has ended, so no code will receive it.")
+		return advice.Join(" The wait has ended, so no code will receive it. To deliver it to a later wait, send it again.")
 	case u.Discarded > 0:
 		text = advice.Join(" The wait has discarded the newest ", command.Itoa(int64(u.Discarded)), ".")
 	}
 	if u.Overdue { // The reason of the stall has the advice.
 		return text
 	}
-	return advice.Join(text, " ", x.buildOfFix(e, t), keptSignalAdvice(e))
+	return advice.Join(text, " ", x.buildOfFix(e, t), keptSignalAdvice(u, command.ResolveAgain.Advice(t.ID)))
 }
 
-func keptSignalAdvice(e *state.Execution) advice.Text {
-	return advice.Join("The wait keeps the signal. If its type is wrong, deploy a fix, and deliver the signal with ",
-		state.AdviseRetry(e.ID).If("the cause is fixed"), " instead of sending it again. If the sender is wrong, send a valid signal.")
+// keptSignalAdvice explains how to continue a wait that keeps the signals u. deliver is the command that offers them.
+func keptSignalAdvice(u state.UnreadableSignals, deliver advice.Command) advice.Text {
+	text := advice.Join("The wait keeps the signal until it ends. If its type is wrong, deploy a fix, and deliver the signal with ",
+		deliver.If("the cause is fixed"), " instead of sending it again.")
+	if u.Waiting() > 1 {
+		text = advice.Join(text, " That delivers all ", command.Itoa(int64(u.Waiting())), ", so first check whether the sender has repeated one without a key.")
+	}
+	return advice.Join(text, " If the sender is wrong, send a valid signal.")
 }
 
 // overdueAdvice explains a wait that has stalled instead of timing out.
-func overdueAdvice(e *state.Execution, m *Remedy) advice.Text {
-	return advice.Join("Its timeout would fail the function, although a signal has arrived. ", keptSignalAdvice(e),
+func overdueAdvice(e *state.Execution, u state.UnreadableSignals, m *Remedy) advice.Text {
+	return advice.Join("Its timeout would fail the function, although a signal has arrived. ", keptSignalAdvice(u, state.AdviseRetry(e.ID)),
 		m.offer("the wait should time out", command.ResolveError), " The function then fails and compensates.")
 }
 

@@ -22,7 +22,9 @@ func Resolutions(s *state.State, e *state.Execution, t *state.Task) []command.Re
 	c, list := &s.CallOf(t).Call, []command.Resolution{command.ResolveResult, command.ResolveError}
 	switch {
 	case IsOverdueWait(s, e, t):
-		return []command.Resolution{command.ResolveError}
+		return []command.Resolution{command.ResolveError, command.ResolveAgain}
+	case dispatch.KeepsUnreadable(s, e, t):
+		return []command.Resolution{command.ResolveAgain}
 	case !c.Kind.HasEffect():
 		return nil
 	case IsReplaceableResult(s, e, t):
@@ -232,7 +234,7 @@ func refuseResolution(e *state.Execution, call string, action command.Resolution
 // callCondition describes the state that decides the Resolutions of a call.
 func callCondition(s *state.State, e *state.Execution, t *state.Task) string {
 	switch c := &s.CallOf(t).Call; {
-	case IsOverdueWait(s, e, t):
+	case IsOverdueWait(s, e, t), dispatch.KeepsUnreadable(s, e, t):
 		return "it waits for a signal that its code can read"
 	case !c.Kind.HasEffect():
 		return "it is a wait or a value, which has no effect"
@@ -275,7 +277,11 @@ func ResolvedResultCheck(s *state.State, c *command.ResolveCall) (registry.Schem
 func resolveOpenCall(s *state.State, r *state.Run, t *state.Task, action command.Resolution, result state.Data, message string) {
 	c := &s.CallOf(t).Call
 	if c.Kind == def.CallSignal {
-		deliverTimeout(s, r, t)
+		if action == command.ResolveAgain {
+			OfferUnreadable(s, r, t)
+		} else {
+			deliverTimeout(s, r, t)
+		}
 		return
 	}
 	if action == command.ResolveAgain && c.Options().Forward.Declined {

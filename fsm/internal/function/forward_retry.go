@@ -51,7 +51,7 @@ func ContinueStalled(s *state.State, e *state.Execution, i state.Item) (again bo
 	next, done := WalkRecords(s, r.E, i.Serial, func(t *state.Task) {
 		switch {
 		case !t.Open(), i.Kind == ItemReleaseRepeats && !IsParkedRepeat(r.E, t):
-		case r.E.IsCall(t) && OfferUnreadable(s, r, t):
+		case IsOverdueWait(s, r.E, t) && OfferUnreadable(s, r, t):
 		case r.E.ForwardOnly() && AwaitsCorrection(s, t):
 			replayCode(s, r)
 		case !t.Child.IsZero():

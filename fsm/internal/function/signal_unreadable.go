@@ -13,8 +13,8 @@ import (
 )
 
 // The wait of a forward-only function keeps the signals that its code has rejected, because the code may be wrong. It offers
-// them again, by returning them to the inbox, after a retry, at its deadline, and periodically once it is overdue. An earlier
-// offer could deliver a signal twice, because the senders of released programs send it again after the fix.
+// them again, by returning them to the inbox, after the resolution AGAIN. An overdue wait also does so periodically and after
+// a retry. Any other offer could deliver a signal twice, because the senders of released programs send it again after the fix.
 
 const (
 	// maxUnreadable limits the kept signals of one wait, because each offer replays the function once for each of them.
@@ -109,10 +109,9 @@ func OfferUnreadable(s *state.State, r *state.Run, t *state.Task) bool {
 	return taken
 }
 
-// OfferDueSignals calls OfferUnreadable if the next offer or the deadline of the wait t has come, and reports whether it did.
+// OfferDueSignals calls OfferUnreadable if the next offer of the overdue wait t is due, and reports whether it did.
 func OfferDueSignals(s *state.State, e *state.Execution, t *state.Task) bool {
-	isDue := func(at types.Millis) bool { return at != 0 && at <= s.Now }
-	if !dispatch.KeepsUnreadable(s, e, t) || !isDue(dispatch.NextOffer(s, e, t)) && !isDue(t.Ready) {
+	if next := dispatch.NextOffer(s, e, t); next == 0 || next > s.Now {
 		return false
 	}
 	r := flow.Enter(s, e)

@@ -538,7 +538,7 @@ def test_wait_keeps_an_unreadable_signal(own_cluster: Cluster, own_client: pawl.
         execution.signal("shipped", "P88")
         own_cluster.control("/skip?by=1h")
     with deployed(own_client, shipping(name, str)):
-        retry(execution)
+        resolve(execution, "shipped", again=True)
         execution.signal("shipped", "P7", key="k")
         execution.signal("shipped", "P999")
         assert execution.result(DEADLINE) == len("P7P88P999")

@@ -40,7 +40,7 @@ test('a fix receives each unreadable signal once', async (t) => {
   await run.signal('shipped', 'P88')
   await site.skip('1h')
   await site.deploy(...shipping(z.string()))
-  await run.retry()
+  await resolveWhenIdle(run, 'shipped', 'again')
   await run.signal('shipped', 'P7', { key: 'k' })
   await run.signal('shipped', 'P999')
   assert.equal(await run.result(), 9)

@@ -63,6 +63,7 @@ Pass exactly one of these flags:
   A running step hangs                    --abandon
   A failing step needs other arguments    --not-happened
   A completed step blocks a new attempt   --not-happened
+  A wait keeps signals for fixed code     --again
 
 A result that is not an object is stored as {"result": VALUE}. One that the code
 would misread is refused, and one that has stalled it can be replaced.
