@@ -79,6 +79,19 @@ func TestOutdatedWorkerInADomainDeclinesAnArgumentOfItsCaller(t *testing.T) {
 	s.untilStall(start(s, caller, 100), "newer code has written the argument coupon")
 }
 
+func TestOutdatedApplicationInADomainDeclinesANewArgument(t *testing.T) {
+	s := newSite(t, 1)
+	caller := pawl.NewDurable("gpu_caller", func(c *pawl.Context, coupon int) (int, error) {
+		return pawl.RemoteStep[couponQuote, int]("bill_quote").InDomain("gpu").Call(c, couponQuote{storedQuote, coupon})
+	})
+	s.deployed(caller)
+	s.deployedWith(inApplication("bank"), billing[quote]())
+	render := append(inApplication("render"), inDomain("gpu")...)
+	s.deployedWith(render, billing[couponQuote]())()
+	s.deployedWith(render, billing[quote]())
+	s.untilStall(start(s, caller, 100), "newer code has written the argument coupon")
+}
+
 func TestOutdatedApplicationDeclinesAnArgumentOfASharedStep(t *testing.T) {
 	s := newSite(t, 1)
 	s.deployedWith(inApplication("shop"), couponShop)

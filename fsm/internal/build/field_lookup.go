@@ -46,12 +46,9 @@ func ResultHistory(s *state.State, e *state.Execution, f *state.Fragment, always
 // IsFirstWait reports whether ref is the reference name of a round's first call with a name.
 func IsFirstWait(name, ref string) bool { return ref == name || ref == command.Join(name, "__1") }
 
-// ArgumentHistory returns the history for the input that the call f has stored for a step. worker is the application that
-// runs the step, or "" if that is unknown.
-func ArgumentHistory(s *state.State, e *state.Execution, f *state.Fragment, step, worker string, always bool) string {
-	p := participantsOf(s, e, &f.Call, state.CodeName{Name: step, Step: true})
-	p.worker = worker
-	h := p.historyAt(state.PayloadSite{Role: state.StepInput, Name: step})
+// ArgumentHistory returns the history for the input that the call f has stored for a step.
+func ArgumentHistory(s *state.State, e *state.Execution, f *state.Fragment, step string, always bool) string {
+	h := participantsOf(s, e, &f.Call, state.CodeName{Name: step, Step: true}).historyAt(state.PayloadSite{Role: state.StepInput, Name: step})
 	if len(h.Changes) == 0 || len(h.Changes) == 1 && !always {
 		return ""
 	}

@@ -40,7 +40,6 @@ type participants struct {
 	// name is the step or the function that has the payload, and domain the option of its call.
 	name   state.CodeName
 	domain string
-	worker string // the application of the worker that holds the lease, or ""
 }
 
 func participantsOf(s *state.State, e *state.Execution, c *state.CallInfo, name state.CodeName) participants {
@@ -56,12 +55,15 @@ func (p participants) hasDomain(x state.FieldSource) bool {
 }
 
 func (p participants) has(x state.FieldSource) bool {
-	switch x.Application {
-	case "", p.worker, ApplicationOf(p.e.Build()), p.s.ApplicationOf(p.e), p.s.OwnerOf(p.name):
+	if x.Domain != "" { // Any application may serve the queue of a domain.
 		return p.hasDomain(x)
 	}
+	switch x.Application {
+	case ApplicationOf(p.e.Build()), p.s.ApplicationOf(p.e), p.s.OwnerOf(p.name):
+		return true
+	}
 	d := p.s.DeclarersOf(p.name)
-	return (x.Application == d.Owner || slices.Contains(d.Shared, x.Application)) && p.hasDomain(x)
+	return x.Application == d.Owner || slices.Contains(d.Shared, x.Application)
 }
 
 // usesDomain reports whether e may send a task to a domain.

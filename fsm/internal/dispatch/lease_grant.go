@@ -46,7 +46,7 @@ func grant(s *state.State, e *state.Execution, t *state.Task, o command.Offer) {
 	if e.IsFunctionTask(t) {
 		s.Out.Grants[len(s.Out.Grants)-1].FieldOrigins = FieldOrigins(s, e, false)
 	} else if n.Called == def.CallStep && e.ForwardOnly() {
-		if history := build.ArgumentHistory(s, e, s.CallOf(t), n.Name, applicationOfOffer(s, &o), false); history != "" {
+		if history := build.ArgumentHistory(s, e, s.CallOf(t), n.Name, false); history != "" {
 			s.Out.Grants[len(s.Out.Grants)-1].FieldOrigins = command.Join(`{"input":[],"state":[],"history":`, history, "}")
 		}
 	}
@@ -54,17 +54,6 @@ func grant(s *state.State, e *state.Execution, t *state.Task, o command.Offer) {
 		clearUnservedStall(s, t)
 		completeMethodLease(s, e, &s.Out.Grants[len(s.Out.Grants)-1])
 	}
-}
-
-// applicationOfOffer returns the application of an offer's worker, or "".
-func applicationOfOffer(s *state.State, o *command.Offer) string {
-	if app := s.ApplicationName(command.ApplicationAmong(o.Callers)); app != "" {
-		return app
-	}
-	if q, ok := s.FindQueue(o.Queue); ok {
-		return build.ApplicationOf(q.Build)
-	}
-	return ""
 }
 
 // FieldOrigins returns Leased.FieldOrigins for the task of a function. After the first call, a worker has accepted the

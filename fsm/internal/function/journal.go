@@ -117,7 +117,7 @@ func AddInput(s *state.State, e *state.Execution, f *state.Fragment, c *state.Re
 	}
 	var histories []byte
 	add := func(step string) {
-		if history := build.ArgumentHistory(s, e, f, step, "", true); history != "" {
+		if history := build.ArgumentHistory(s, e, f, step, true); history != "" {
 			histories = expr.SetKey(state.RawData(histories).Bytes(), step, []byte(history))
 		}
 	}
