@@ -17,6 +17,8 @@ type pinning struct {
 	methodBuilds map[string]string
 	// interrupted has the build of each attempt of an earlier round that may still reach the bank.
 	interrupted map[callID]string
+	// unrefunded has the build of each child of an earlier round whose failed compensations an operator may still run.
+	unrefunded map[string]string
 }
 
 // checkProgram requires that a step runs in the program and the build of its execution.
@@ -33,6 +35,9 @@ func (e *evidence) checkProgram(q request) *violation {
 			e.methodBuilds[q.Execution] = q.Program
 		}
 		want = e.methodBuilds[q.Execution]
+	}
+	if q.isRefund() && q.Program == e.unrefunded[q.Execution] {
+		want = q.Program
 	}
 	switch {
 	case q.Program != want && q.Program != e.interrupted[q.callID()]:
@@ -61,6 +66,9 @@ func (r *run) readBuild(ctx context.Context) {
 		return
 	}
 	for id, x := range r.executions {
+		if id != r.root && x.Execution.FailedCompensations > 0 {
+			r.unrefunded[id] = x.Execution.Build
+		}
 		for _, t := range x.Tasks {
 			if t.Status == apiv1.Task_CANCELED || t.Status == apiv1.Task_TIMED_OUT {
 				r.interrupted[callID{id, t.Ref}] = x.Execution.Build

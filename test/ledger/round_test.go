@@ -137,7 +137,7 @@ func (r *round) hasFailedScenario() bool {
 func (r *round) newRun(order int, s scenario) *run {
 	return &run{round: r, order: strconv.Itoa(order), rivals: map[string]string{}, pending: slices.Clone(s.disturbances),
 		evidence: evidence{scenario: s, taken: map[string]int{}, parents: map[string]string{}, sharesBranches: r.language == "typescript",
-			pinning: pinning{methodBuilds: map[string]string{}, interrupted: map[callID]string{}}}}
+			pinning: pinning{methodBuilds: map[string]string{}, interrupted: map[callID]string{}, unrefunded: map[string]string{}}}}
 }
 
 func (r *round) startBank(ctx context.Context) {

@@ -80,6 +80,26 @@ func TestOracleReportsOtherProgramsAndBuilds(t *testing.T) {
 	}
 }
 
+// The builds scenario 821129239104 compensates a child of the first round after a rerun has selected another build.
+func TestOracleAcceptsARefundOnTheBuildOfAnEarlierChild(t *testing.T) {
+	program := seq(&node{Op: "pay", ID: "p1"})
+	e := evidence{scenario: scenario{program: program, builds: []*node{program}},
+		pinning: pinning{build: "ledger/a", unrefunded: map[string]string{"earlier": "ledger/b"}}}
+	for _, c := range []struct {
+		execution, step, build string
+		accepted               bool
+	}{
+		{"earlier", "refund", "ledger/b", true},
+		{"earlier", "refund", "ledger/c", false},
+		{"earlier", "pay", "ledger/b", false},
+		{"later", "refund", "ledger/b", false},
+	} {
+		if got := e.checkProgram(request{Execution: c.execution, Step: c.step, Item: "p1", Program: c.build}); (got == nil) != c.accepted {
+			t.Errorf("%+v: got the violation %v", c, got)
+		}
+	}
+}
+
 func TestScenariosWithBuildsMayNotStall(t *testing.T) {
 	for seed := range uint64(defaultSeeds) {
 		e := evidence{scenario: generateBuilds(seed)}
