@@ -45,7 +45,7 @@ func (x *Explainer) fateOfSignals(e *state.Execution, t *state.Task, u state.Unr
 	case u.Caught:
 		return advice.Join(" The code has received an error instead.")
 	case e.Over(t):
-		return advice.Join(" The wait has ended, so no code will receive it. To deliver it to a later wait, send it again.")
+		return advice.Join(" The wait has ended, so no code will receive it.")
 	case u.Discarded > 0:
 		text = advice.Join(" The wait has discarded the newest ", command.Itoa(int64(u.Discarded)), ".")
 	}
@@ -68,6 +68,7 @@ func keptSignalAdvice(u state.UnreadableSignals, deliver advice.Command) advice.
 // overdueAdvice explains a wait that has stalled instead of timing out.
 func overdueAdvice(e *state.Execution, u state.UnreadableSignals, m *Remedy) advice.Text {
 	return advice.Join("Its timeout would fail the function, although a signal has arrived. ", keptSignalAdvice(u, state.AdviseRetry(e.ID)),
+		" Fixed code also receives it without a retry, within five minutes.",
 		m.offer("the wait should time out", command.ResolveError), " The function then fails and compensates.")
 }
 
