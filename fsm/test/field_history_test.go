@@ -66,6 +66,22 @@ func TestFieldHistoryHasOneChangeForEachDeployment(t *testing.T) {
 	}
 }
 
+func TestFieldsOfAnOwnerStayRelatedToAllCallers(t *testing.T) {
+	w := newTwin(t)
+	w.a.Version, w.b.Version = command.Version20, command.Version20
+	for _, app := range []string{"shop", "mail"} {
+		declare := declareStep("", "pay", objectWith(app))
+		declare.Build = app + "/1"
+		w.must(&command.RegisterBuild{Build: declare.Build, Steps: []command.SetStepDefaults{{Name: "pay"}}})
+		w.must(declare)
+		w.must(&command.PromoteBuild{Build: declare.Build, Percent: command.FullShare, Take: app == "mail"})
+	}
+	h, _ := w.a.FieldHistories.Get(payInput)
+	if got := fmt.Sprint(h.Changes[0].Sources, h.Changes[1].Sources); got != "[{ shop true}] [{ mail true}]" {
+		t.Errorf("got the sources %s, want both applications as owners", got)
+	}
+}
+
 func TestFieldHistoryIsBounded(t *testing.T) {
 	w := newTwin(t)
 	w.a.Version, w.b.Version = command.Version20, command.Version20

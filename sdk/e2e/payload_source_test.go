@@ -2,7 +2,9 @@ package e2e
 
 import (
 	"testing"
+	"time"
 
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
@@ -57,14 +59,62 @@ func TestDomainsMayHaveDifferentFields(t *testing.T) {
 	s.untilStall(start(s, caller, "eu"), "newer code has written the argument coupon")
 }
 
+var detachPricing = pawl.NewDurable("detach_pricing", func(c *pawl.Context, coupon int) (string, error) {
+	return pawl.RemoteFunction[couponQuote, int]("pricing").Detach(c, couponQuote{storedQuote, coupon})
+})
+
+// detachedPricing returns a detached child whose input has a coupon.
+func (s *site) detachedPricing() *pawl.Execution[int] {
+	parent := must(detachPricing.Start(s.ctx, s.Client, 100))(s.t)
+	return pricing[couponQuote]().Execution(s.Client, must(parent.Wait(s.ctx))(s.t))
+}
+
+func TestNewFieldIsProtectedIfALaptopDeclaredItFirst(t *testing.T) {
+	s := newSite(t, 1)
+	s.deployed(couponShop, detachPricing)
+	s.deployedWith(inDomain("laptop"), billing[couponQuote](), pricing[couponQuote]())()
+	s.deployed(billing[quote](), pricing[quote]())()
+	s.deployed(billing[couponQuote](), pricing[couponQuote]())()
+	s.deployed(billing[quote](), pricing[quote]())
+	s.untilStall(start(s, couponShop, 100), "newer code has written the argument coupon")
+	s.untilStall(s.detachedPricing(), "newer code has written the argument coupon")
+}
+
+func TestNewArgumentIsProtectedAfterATakeoverIsUndone(t *testing.T) {
+	s := newSite(t, 1)
+	s.deployedWith(inApplication("shop"), couponShop)
+	s.deployedWith(inApplication("bank"), billing[quote]())
+	s.deployedWith(inApplication("wallet"), billing[couponQuote]())()
+	for _, application := range []string{"wallet", "bank"} {
+		s.must(errorOf(s.Client.Builds().Promote(s.ctx, &apiv1.PromoteBuildRequest{Name: application, Take: true})))
+	}
+	s.untilStall(start(s, couponShop, 100), "newer code has written the argument coupon")
+}
+
+func TestOutdatedWorkerDeclinesANewFieldOfADetachedChild(t *testing.T) {
+	s := newSite(t, 1)
+	s.deployed(detachPricing)
+	s.deployed(pricing[quote]())()
+	s.deployed(pricing[couponQuote]())()
+	s.deployed(pricing[quote]())
+	s.Advance(time.Second)
+	s.untilStall(s.detachedPricing(), "newer code has written the argument coupon")
+}
+
 func TestFieldOfALaptopDoesNotStallAChild(t *testing.T) {
 	s := newSite(t, 1)
 	parent := pawl.NewDurable("pricing_parent", func(c *pawl.Context, coupon int) (int, error) {
 		return pawl.RemoteFunction[couponQuote, int]("pricing").Call(c, couponQuote{storedQuote, coupon})
 	})
 	s.deployed(parent)
-	s.deployed(pricing[quote]())
+	stop := s.deployed(pricing[quote]())
 	s.deployedWith(inDomain("laptop"), pricing[couponQuote]())()
+	s.wantNumber(start(s, parent, 100), 500)
+
+	// A later deployment of production must not adopt the laptop's field.
+	stop()
+	s.deployed(pricing[notedQuote]())()
+	s.deployed(pricing[quote]())
 	s.wantNumber(start(s, parent, 100), 500)
 }
 

@@ -51,6 +51,7 @@ func ChangesHistory(s *state.State, p *command.PayloadFields, by Declarer) bool 
 func changedHistories(s *state.State, p *command.PayloadFields, by Declarer) iter.Seq2[state.PayloadSite, state.FieldHistory] {
 	return func(yield func(state.PayloadSite, state.FieldHistory) bool) {
 		input, result := sitesOf(p)
+		by.Source.ServesOthers = by.Source.Domain == "" && servesOthers(s, by.Source.Application, state.CodeName{Name: p.Name, Step: p.Version == 0})
 		var earlier []string // SDKs up to 0.6.0 declare only the input of a function.
 		if d, ok := s.Definitions.Get(state.DefinitionKey{Name: p.Name, Version: p.Version}); ok && p.Request == "" {
 			earlier = d.InputFields
@@ -95,15 +96,16 @@ func historyWith(s *state.State, site state.PayloadSite, declaration string, ear
 	current := withCurrent(old.Current, state.ProgramFields{Program: by.Program, Declaration: declaration}, by.Secondary)
 	isListed := slices.Contains(current, state.ProgramFields{Program: by.Program, Declaration: declaration})
 	h := old
-	if declaration != "" {
-		h.Changes = withSource(h.Changes, declaration, by.Source)
-	}
-	if isListed && slices.Equal(current, old.Current) {
-		return h, !slices.EqualFunc(h.Changes, old.Changes, hasSameSources)
-	}
 	paths, _ := fields.Flatten(declaration)
+	if isListed && slices.Equal(current, old.Current) { // Another source may use the same program name.
+		if declaration != "" {
+			h.Changes = withFields(s, h.Changes, declaration, "", by.Source)
+		}
+		return shortened(h), !slices.EqualFunc(h.Changes, old.Changes, hasSameSources)
+	}
 	for _, other := range slices.Backward(earlier) {
-		if otherPaths, _ := fields.Flatten(other); !slices.Equal(otherPaths, paths) {
+		otherPaths, _ := fields.Flatten(other)
+		if _, found := changeTo(h.Changes, otherPaths); !found && !slices.Equal(otherPaths, paths) {
 			h.Changes = withFields(s, h.Changes, other, "", state.FieldSource{})
 		}
 	}
@@ -159,17 +161,15 @@ func predecessorOf(current []state.ProgramFields, program string) string {
 // the predecessor. It then appends the predecessor again, so that every change belongs to one deployment.
 func withFields(s *state.State, changes []state.FieldChange, declaration, predecessor string, source state.FieldSource) []state.FieldChange {
 	paths, _ := fields.Flatten(declaration)
-	if _, found := changeTo(changes, paths); found {
+	changes, found := withSource(changes, paths, source)
+	if found {
 		return changes
 	}
 	if before, _ := fields.Flatten(predecessor); predecessor != "" {
-		first, _ := changeTo(changes, before)
-		changes = withChange(s, changes, before, first.Sources)
+		last, _ := changeTo(changes, before)
+		changes = withChange(s, changes, before, last.Sources)
 	}
-	if source == (state.FieldSource{}) {
-		return withChange(s, changes, paths, nil)
-	}
-	return withChange(s, changes, paths, []state.FieldSource{source})
+	return withChange(s, changes, paths, addSource(nil, source))
 }
 
 func withChange(s *state.State, changes []state.FieldChange, paths []string, sources []state.FieldSource) []state.FieldChange {
@@ -180,15 +180,15 @@ func withChange(s *state.State, changes []state.FieldChange, paths []string, sou
 	return append(slices.Clip(changes), state.FieldChange{At: s.Now, Added: without(paths, newest), Removed: without(newest, paths), Sources: sources})
 }
 
-// changeTo returns the first change of a history whose set equals paths.
-func changeTo(changes []state.FieldChange, paths []string) (_ state.FieldChange, found bool) {
+// changeTo returns the last change of a history whose set equals paths.
+func changeTo(changes []state.FieldChange, paths []string) (last state.FieldChange, found bool) {
 	var set []string
 	for _, c := range changes {
 		if set = applyChange(set, c); slices.Equal(set, paths) {
-			return c, true
+			last, found = c, true
 		}
 	}
-	return state.FieldChange{}, false
+	return last, found
 }
 
 func applyChange(set []string, c state.FieldChange) []string {

@@ -122,7 +122,8 @@ func inputHistory(s *state.State, e *state.Execution, always bool) string {
 // wasStartedForOlderFields reports whether a client or a trigger has started e while the deployed code had an older set of
 // fields. The later fields were then removed, or belong to a canary or a domain, so the code ignores them like any unknown field.
 func wasStartedForOlderFields(h state.FieldHistory, e *state.Execution) bool {
-	return e.Parent.IsZero() && e.Created > h.CurrentSince && !slices.Equal(deployedFields(h), newestFields(h.Changes))
+	called := !e.Parent.IsZero() || e.Function.Forward != nil && e.Function.Forward.Called
+	return !called && e.Created > h.CurrentSince && !slices.Equal(deployedFields(h), newestFields(h.Changes))
 }
 
 func acceptsLossOfInput(e *state.Execution) bool {

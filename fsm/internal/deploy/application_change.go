@@ -157,5 +157,6 @@ func storeDeclarers(s *state.State, n state.CodeName, d state.Declarers) {
 		s.Declarers.Drop(n)
 	} else {
 		s.Declarers.Put(n, d)
+		build.RecordOwnerOfFields(s, n, d.Owner)
 	}
 }

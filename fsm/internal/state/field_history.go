@@ -56,8 +56,12 @@ type FieldChange struct {
 	Sources []FieldSource
 }
 
-// FieldSource is the domain and the application of code that declares a type. Either may be empty.
-type FieldSource struct{ Domain, Application string }
+// FieldSource identifies code that declares a type. Its domain and its application may be empty.
+type FieldSource struct {
+	Domain, Application string
+	// ServesOthers means that the application owned or shared the name at that time, so any caller may have used its fields.
+	ServesOthers bool
+}
 
 // ProgramFields is the declaration of one program or application.
 type ProgramFields struct{ Program, Declaration string }
@@ -74,6 +78,7 @@ func fieldHistoryFields(f *store.Codec, k *PayloadSite, h *FieldHistory) {
 		store.List(f, 4, &c.Sources, func(x *FieldSource, f *store.Codec) {
 			store.Str(f, 1, &x.Domain)
 			store.Str(f, 2, &x.Application)
+			f.Flag(3, &x.ServesOthers)
 		})
 	})
 	store.List(f, 6, &h.Defaults, func(d *fields.Default, f *store.Codec) {
