@@ -58,6 +58,7 @@ func caseInlineDeployment(r *run) {
 	}
 	original := []function{{Name: "main"}, {Name: "other"}}
 	w := deploy(original...)
+	first := w
 	r.hold("spend", "think")
 	changed := r.start(`["inline","spend",["variant",1,2],["variant",1,2]]`)
 	unserved := r.startFunction("other", `["do",["log","only once"],["finally",["inline","think",null,["step","a",3]],["step","a",4]]]`)
@@ -79,8 +80,12 @@ func caseInlineDeployment(r *run) {
 	deploy(original...)
 	changed.expectResult(1)
 	unserved.expect(echoes("a", 3, 4) + "step think COMPLETED {\"result\":3}\n" + echoes("a", 4, 5) + `COMPLETED {"result":3}`)
-	if wrong, logged := len(r.started("spend 2")), r.printed("only once"); wrong > 0 || logged != 1 {
-		r.Errorf("the changed closure has run %d times and the function has logged %d lines, want 0 and 1", wrong, logged)
+	lines := 1
+	if r.mode == faults { // A failover can lose the first report, so the first worker runs the function again without a record.
+		lines = max(1, strings.Count(first.log.text(), "only once"))
+	}
+	if wrong, logged := len(r.started("spend 2")), r.printed("only once"); wrong > 0 || logged != lines {
+		r.Errorf("the changed closure has run %d times and the function has logged %d lines, want 0 and %d", wrong, logged, lines)
 	}
 }
 
