@@ -116,14 +116,28 @@ func inputHistory(s *state.State, e *state.Execution, always bool) string {
 	if len(h.Changes) == 0 || len(h.Changes) == 1 && !always {
 		return ""
 	}
-	return encodeHistory(h, e.Created, inputMembers(h, acceptsLossOfInput(e) || wasStartedForOlderFields(h, e)))
+	return encodeHistory(h, e.Created, inputMembers(h, acceptsLossOfInput(e) || wasWrittenForOlderFields(s, h, e)))
 }
 
-// wasStartedForOlderFields reports whether a client or a trigger has started e while the deployed code had an older set of
-// fields. The later fields were then removed, or belong to a canary or a domain, so the code ignores them like any unknown field.
-func wasStartedForOlderFields(h state.FieldHistory, e *state.Execution) bool {
+// wasWrittenForOlderFields reports whether the input of e was written for the code that now runs it, and not for the code
+// with later fields. That code has always ignored them, like any unknown field.
+func wasWrittenForOlderFields(s *state.State, h state.FieldHistory, e *state.Execution) bool {
+	p := s.PlanOf(e)
+	d, ok := LookupDefinition(s, p.Name, p.Version)
 	called := !e.Parent.IsZero() || e.Function.Forward != nil && e.Function.Forward.Called
-	return !called && e.Created > h.CurrentSince && !slices.Equal(deployedFields(h), newestFields(h.Changes))
+	// The first origin of a client's input is the code that was deployed at its start. If a caller's input has several
+	// origins, its writer is unknown.
+	var written []string
+	if origins := e.Function.InputOrigins; ok && (len(origins) == 1 || len(origins) > 1 && !called) {
+		origin := findFields(s, d, origins[0])
+		if own := declaration(s, e.Build(), d); own != nil && origin != "" && own.InputFields == origin {
+			return true
+		}
+		written, _ = fields.Flatten(origin)
+	}
+	// Without a build, the workers of a rolling deployment must leave the input to those with the newest fields.
+	deployed := deployedFields(h)
+	return !called && !slices.Equal(deployed, newestFields(h.Changes)) && (e.Created > h.CurrentSince || len(written) > 0 && slices.Equal(written, deployed))
 }
 
 func acceptsLossOfInput(e *state.Execution) bool {

@@ -218,7 +218,7 @@ func transferWarnings(v fsm.View, app string) (warnings []string) {
 		warnings = append(warnings, fmt.Sprintf("application %q takes the new work of %s from %s", app, listNames(byOwner[owner]), worker.DescribeOwner(owner)))
 	}
 	if hasFunction {
-		warnings = append(warnings, fmt.Sprintf("the functions keep their triggers and settings until %q registers again, and executions that have begun in another application stay there", app))
+		warnings = append(warnings, fmt.Sprintf("the functions keep their triggers, settings and input fields until %q registers again, and executions that have begun in another application stay there", app))
 	}
 	if len(ofUnnamed) > 0 {
 		warnings = append(warnings, fmt.Sprintf("the open executions of %s that unnamed workers have begun will run the steps and compensations of %q", listNames(ofUnnamed), app))
