@@ -5,6 +5,7 @@ package ledger_test
 import (
 	"math/rand/v2"
 	"slices"
+	"testing"
 )
 
 // idsPerEdit is the range of node ids that each edit reserves. It exceeds the size of any generated program.
@@ -36,7 +37,7 @@ func generateBuilds(seed uint64) (s scenario) {
 			s.add(s.fault, g.point(s.program))
 		}
 		s.builds = append(s.builds, s.program)
-		s.keyed = s.keyed || (&evidence{scenario: s}).mayNeedKeys()
+		s.keyed = s.keyed || (&evidence{scenario: s, sharesBranches: true}).mayNeedKeys()
 		s.add(pick(g, promotions...), g.point(s.program))
 	}
 	return s
@@ -70,5 +71,18 @@ func (g *generator) editArbitrarily(program *node) {
 	}
 	if len(program.find(is("pay"))) == 0 {
 		program.Body = append(program.Body, g.payment(position{}))
+	}
+}
+
+// A scenario cannot follow the advice to add keys, because the code of a build never changes. Seed 970348967942 needs
+// them only in TypeScript.
+func TestBuildScenariosNeverNeedNewKeys(t *testing.T) {
+	for seed := uint64(970348967900); seed < 970348968400; seed++ {
+		s := generateBuilds(seed)
+		for _, s.program = range s.builds {
+			if (&evidence{scenario: s, sharesBranches: true}).mayNeedKeys() {
+				t.Errorf("seed %d may stall until its calls have keys", seed)
+			}
+		}
 	}
 }
