@@ -203,6 +203,33 @@ func TestRestartWithoutABuildIgnoresTheCurrentBuild(t *testing.T) {
 	w.leaseFrom("f.v1")
 }
 
+func TestRestartWithoutABuildIgnoresTheBuildOfTheParent(t *testing.T) {
+	w := newBuildRig(t)
+	w.must(&command.RegisterFunction{Name: "g", Version: 1})
+	w.deploy("shop/1", "f.v1", "g.v1")
+	w.run("shop/1:f.v1").record(callNamed(def.CallChild, "g"))
+	child := w.leaseFrom("shop/1:g.v1")
+	child.then(command.ThenFail)
+	w.promote("shop/none", 100)
+	w.must(&command.RestartExecution{Exec: child.id, Build: "shop/none"})
+	w.leaseFrom("g.v1")
+}
+
+func TestMovedChildDoesNotReturnToTheBuildOfItsEndedParent(t *testing.T) {
+	w := newBuildRig(t)
+	w.deploy("shop/1", "f.v1", "g.v1")
+	parent := w.run("shop/1:f.v1")
+	parent.record(callNamed(def.CallChild, "g"))
+	child := w.leaseFrom("shop/1:g.v1")
+	child.then(command.ThenFail)
+	parent.then(command.ThenReturn)
+	w.deploy("shop/2", "f.v1", "g.v1")
+	w.must(&command.RetryExecution{Exec: child.id, Build: "shop/2"})
+	w.wantDrained("shop/1", true)
+	w.leaseFrom("shop/2:g.v1").then(command.ThenContinue)
+	w.leaseFrom("shop/2:g.v1")
+}
+
 func TestDrainLeavesAMethodThatHasBegun(t *testing.T) {
 	w := newBuildRig(t)
 	w.deploy("shop/1", "E.m.v1")

@@ -102,6 +102,9 @@ func SelectVersion(s *state.State, c *state.Change, version int32) {
 	}
 }
 
+// movesOverrideParents is the State version from which the build of a parent does not undo the move of its child.
+const movesOverrideParents = command.Version20
+
 // Select returns the build and the version for a function or a job. pin.Own is used if no promoted build can run it.
 func Select(s *state.State, e *state.Execution, pin state.BuildPin) (build string, version int32) {
 	x := buildSelection{s: s, e: e, p: s.PlanOf(e)}
@@ -112,6 +115,7 @@ func Select(s *state.State, e *state.Execution, pin state.BuildPin) (build strin
 	switch o, owned := s.Owners.Get(x.name); {
 	case pin.Explicit && x.try(pin.Own):
 		return x.build, x.version
+	case pin.Explicit && command.IsNoBuild(pin.Own) && !owned && s.Since(movesOverrideParents) && x.tryPlain():
 	case isInOtherApplication(s, e, o.Application):
 	case alwaysHasDomain(s, e):
 		x.tryPlain()
@@ -214,12 +218,18 @@ func (x *buildSelection) bucket() uint32 {
 	return uint32(state.Splitmix64(hash) % command.FullShare)
 }
 
-// inheritedBuild returns the build of the parent, or of the execution whose failure e handles.
+// inheritedBuild returns the build of the parent, or of the execution whose failure e handles. A later round does not
+// return to the build of one that has ended, because that build may be drained.
 func inheritedBuild(s *state.State, e *state.Execution) string {
-	if from, ok := s.Executions.Get(cmp.Or(e.Parent.Exec, e.Linked().Failed)); ok {
-		return OfExecution(s, from)
+	from, ok := s.Executions.Get(cmp.Or(e.Parent.Exec, e.Linked().Failed))
+	if !ok {
+		return ""
 	}
-	return ""
+	build := OfExecution(s, from)
+	if from.Status.Terminal() && e.Lineage().Round > 0 && build != OfExecution(s, e) && s.Since(movesOverrideParents) {
+		return ""
+	}
+	return build
 }
 
 // alwaysHasDomain reports whether the domains of a function or a job leave its task no other queue.
