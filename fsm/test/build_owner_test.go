@@ -113,6 +113,35 @@ func TestMoveLeavesTheWorkOfAnotherOwner(t *testing.T) {
 	}
 }
 
+// A drain moves the execution to a build that has taken both steps, and a later promotion returns the first one to its program.
+func TestCompensationFollowsAStepThatWasTakenAndReturned(t *testing.T) {
+	for name, test := range map[string]struct {
+		program, later []string
+		want           command.Queue
+	}{
+		"both steps return":             {[]string{"pay", "undo"}, []string{"f.v1"}, "undo"},
+		"the application keeps undo":    {[]string{"pay", "undo"}, []string{"f.v1", "undo"}, "undo"},
+		"only the application has undo": {[]string{"pay"}, []string{"f.v1"}, "shop/2:undo"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newBuildRig(t)
+			w.must(programWith("mail", append(test.program, "digest.v1")...))
+			w.deploy("shop/1", "f.v1")
+			f := w.run("shop/1:f.v1")
+			f.record(throughQueue(declaresUndo("pay")))
+			w.failLease(w.mustPoll("pay"), false)
+			w.must(buildWith("shop/2", "f.v1", "pay", "undo"))
+			w.must(&command.PromoteBuild{Build: "shop/2", Percent: 100, Take: true})
+			w.must(w.drain(f.id))
+			w.deploy("shop/3", test.later...)
+			w.tick(2000)
+			w.succeed("pay")
+			w.leaseFrom("shop/2:f.v1").then(command.ThenFail)
+			w.succeed(test.want)
+		})
+	}
+}
+
 // Such a promotion is accepted only because the saga retains the build.
 func TestSagaFinishesARemovedStepOnItsRetainedBuild(t *testing.T) {
 	w := newBuildRig(t)

@@ -138,6 +138,10 @@ func buildOfCompensation(s *state.State, e *state.Execution, row *state.Recorded
 	return ""
 }
 
+// programsUndoTheirWork is the State version from which a program without a build compensates its step, even if the
+// caller has moved to a build that once owned that step.
+const programsUndoTheirWork = command.Version20
+
 // RetainForCompensation selects the build for a compensation that the task source is about to record, and makes e depend
 // on it, because the next build may not declare that step. It prefers the build that has run source.
 func RetainForCompensation(s *state.State, e *state.Execution, source *state.Task, row *state.RecordedCompensation) {
@@ -154,6 +158,10 @@ func RetainForCompensation(s *state.State, e *state.Execution, source *state.Tas
 		case ownIsFirst:
 		case ApplicationOf(used) != "" && declaresStep(s, used, step):
 			build = used
+		case command.IsNoBuild(used) && ownBuildWith(s, e, step) != "" && s.Since(programsUndoTheirWork) && OtherProgramHas(s, ApplicationOf(build), step):
+			if build = plainBuildOf(s, step); build == unownedPlain {
+				build = ""
+			}
 		case used == unownedPlain && isPrivate(s, build, step):
 			build = ""
 		}
