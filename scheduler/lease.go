@@ -133,7 +133,8 @@ func (h *host) endLeasesLocked(events []fsm.Event) {
 }
 
 // relapse forgets leases that have ended in entries that this node has missed, gives back
-// those that these have granted and that have not come, and numbers its slots anew. Polls end.
+// those that these have granted and that have not come, and numbers its slots anew. Polls end,
+// unless no leader knows them yet.
 func (h *host) relapse(v fsm.View) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -156,8 +157,10 @@ func (h *host) relapse(v fsm.View) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(h.streams)) {
 		st := h.streams[id]
-		if st.once { // one of its slots may have been granted: the group is over
-			h.finishLocked(st)
+		if st.once {
+			if st.told { // A missed entry may have granted one of its slots, which ends the group.
+				h.finishLocked(st)
+			}
 			continue
 		}
 		for _, n := range slices.Sorted(maps.Keys(st.open)) {
