@@ -2,6 +2,7 @@ package forward
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -25,7 +26,7 @@ func (r *run) resolve(ctx context.Context, c resolution, result object) (applied
 	if applied = r.submit(ctx, c, result); applied && c.printed != "" && !r.recovered && (r.routine != nil || !r.oneIn(3)) {
 		r.postponed = append(r.postponed, func(ctx context.Context) {
 			r.logf("for the second time:")
-			r.covered["repeated advice"] = true
+			r.covered["repeated advice"], c.repeated = true, true
 			r.submit(ctx, c, result)
 		})
 	}
@@ -91,6 +92,10 @@ func (r *run) runPrinted(ctx context.Context, c resolution, result object) (appl
 		err = r.execute(ctx, "retry", c.x)
 	default: // advised has checked that the command has the remedy's execution and call.
 		_, err = r.api.Resolve(ctx, c.request(c.Remedy.CallId, result))
+	}
+	// A second --not-happened for a child would free a key, so it needs a confirmation. The CLI reports that as a conflict.
+	if e, ok := errors.AsType[*pawl.Error](err); ok && c.repeated && e.Field == "confirmed" {
+		err = &pawl.Error{Code: "conflict", Message: e.Message}
 	}
 	if applied = r.accepted(name, "`"+line+"`", err); applied && c.task != nil && (wasStale || r.reachedNextRound(ctx, c)) {
 		r.fail(violated("misdirected command", "`%s` was printed for %s, and has changed a later round", line, c.statement.ID))

@@ -35,6 +35,11 @@ var (
 		"resolve --abandon", "verdict on a waiting step"})
 )
 
+// regressionSeeds have found bugs. CI's sample and the release gate add them.
+var regressionSeeds = []uint64{
+	141224, // the operator: a repeated --not-happened for a keyed child needs a confirmation
+}
+
 // Config selects the programs under test.
 type Config struct {
 	// Server is the path of the pawl binary.
@@ -53,6 +58,11 @@ func Run(t *testing.T, config Config, seeds []uint64, cases []string) {
 	}
 	for _, seed := range seeds {
 		scenarios = append(scenarios, generate(seed))
+	}
+	if len(seeds) >= sampleSeeds && seeds[0] == 1 {
+		for _, seed := range regressionSeeds {
+			scenarios = append(scenarios, generate(seed))
+		}
 	}
 	chunks := slices.Collect(slices.Chunk(scenarios, groupSize))
 	runs, slots := make([][]*run, len(chunks)), make(chan struct{}, parallelGroups)

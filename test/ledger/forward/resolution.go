@@ -17,6 +17,8 @@ type resolution struct {
 	statement *node
 	// round is the round of task.
 	round round
+	// repeated means that the same command has been applied before.
+	repeated bool
 }
 
 // apply runs an operation unless it would contradict the ledger. It reports whether it has sent a command.
