@@ -32,11 +32,14 @@ test.afterAll(async () => {
 const notice = (page: Page, text: string) => page.locator('main > .notice').filter({ hasText: text })
 const finalBox = (page: Page) => page.getByRole('dialog').getByRole('checkbox', { name: /^Final/ })
 
+const waitForReason = (pawl: Pawl, id: string, kind: string) =>
+  expect
+    .poll(async () => (await pawl.call('Execution.Explain', { id })).reasons?.map((reason) => reason.kind))
+    .toContain(kind)
+
 async function startWaiting(pawl: Pawl, name: string) {
   const id = await pawl.start(name)
-  await expect
-    .poll(async () => (await pawl.call('Execution.Explain', { id })).reasons?.map(({ kind }) => kind))
-    .toContain('signal')
+  await waitForReason(pawl, id, 'signal')
   return id
 }
 
@@ -203,7 +206,13 @@ test('an unreadable signal is shown, also after the execution has finished', asy
   await page.goto(`/executions/${executionId}`)
   await act(page, 'Signal', { Payload: '"seven"' })
   await expect(notice(page, 'Unreadable signal')).toContainText('could not read 1 signal named "reply"')
-  await expect(button(notice(page, 'Unreadable signal'), 'Retry')).toBeEnabled()
+  await expect(notice(page, 'Unreadable signal')).toContainText('deliver the signal with Redeliver instead')
+  await button(notice(page, 'Unreadable signal'), 'Redeliver').click()
+  expect(await copiedCommand(page.getByRole('dialog'))).toMatch(/^pawl execution resolve \S+ --call \S+ --again /)
+  await button(page.getByRole('dialog'), 'Redeliver').click()
+  await expect(page.getByText('Resolve again reply')).toBeVisible()
+  // The code is unchanged, so the wait keeps the signal a second time.
+  await waitForReason(pawl, executionId, 'unreadable_signal')
   await pawl.call('Execution.Signal', { executionId, ref: 'reply', output: '{"result":7}' })
   await expect(badge(page)).toHaveText(['Completed'])
   await expect(notice(page, 'Unreadable signal')).toContainText('The wait has ended')

@@ -20,6 +20,7 @@ import { buttonFor } from './buttons'
 import { finalEffect } from './final'
 import { type CallState, resolveCall } from './resolve'
 import { retryStalled } from './retry'
+import { redeliver, redeliverLabel } from './signal'
 
 /** Limits the banners of each kind. Each stall polls its own count. */
 const maxShown = 3
@@ -152,6 +153,7 @@ function Stall({ reasons, executionId, compact }: RemediesProps) {
 function Banner({ reasons, execution = {} }: { reasons: WaitReason[]; execution?: Execution }) {
   if (!reasons.length) return null
   const { kind = '' } = reasons[0]
+  const isRedelivery = ({ operation }: Advice) => kind === 'unreadable_signal' && operation === 'execution resolve'
   const lines = reasons.map(({ taskId, ref, names, text, advice, remedy = retryRemedy(advice, execution) }) => (
     <li class="remedy" key={remedy?.callId ?? names?.join()}>
       <p>
@@ -161,7 +163,11 @@ function Banner({ reasons, execution = {} }: { reasons: WaitReason[]; execution?
             <Owner of={remedy} unless={execution.id} />:{' '}
           </>
         )}
-        <AdvisedText text={text} advice={advice} buttonFor={(one) => buttonFor(one, remedy ?? {}, execution.id)} />
+        <AdvisedText
+          text={text}
+          advice={advice}
+          buttonFor={(one) => (isRedelivery(one) ? redeliverLabel : buttonFor(one, remedy ?? {}, execution.id))}
+        />
       </p>
       {remedy && (
         <div class="actions">
@@ -172,6 +178,11 @@ function Banner({ reasons, execution = {} }: { reasons: WaitReason[]; execution?
           />
         </div>
       )}
+      {advice?.filter(isRedelivery).map((one) => (
+        <div class="actions">
+          <ActionButton action={redeliver(one, names?.[0])} />
+        </div>
+      ))}
       {kind === 'caught_cancel' && advice && (
         <div class="actions">
           <ActionButton action={finalCancel(execution)} />
