@@ -3,6 +3,7 @@
 import json
 import os
 import subprocess
+import time
 from collections.abc import Iterator
 
 import pytest
@@ -23,6 +24,13 @@ def address() -> Iterator[str]:
 def cli(address: str, *words: str) -> str:
     command = [os.environ["PAWL_BINARY"], *words, "--address", address]
     return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
+
+
+def wait_for_build(address: str, build: str) -> None:
+    """A worker registers its build in the background."""
+    deadline = time.monotonic() + 60
+    while f'"{build}"' not in cli(address, "build", "list", "-o", "json"):
+        assert time.monotonic() < deadline, f"{build} is not registered"
 
 
 @pytest.mark.parametrize("sender", ["sdk", "cli"])
@@ -75,6 +83,8 @@ def test_a_retry_moves_to_another_build_without_a_digest(address: str) -> None:
 
     remote = pawl.remote_function("checkout", str)
     with pawl.Client(address) as client, worker("shop/1"), worker("shop/2"):
+        wait_for_build(address, "shop/1")
+        wait_for_build(address, "shop/2")
         run = client.start(remote.options(build="shop/1"))
         with pytest.raises(pawl.ExecutionFailed, match="a bug"):
             run.result(60)
