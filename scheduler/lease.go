@@ -132,9 +132,8 @@ func (h *host) endLeasesLocked(events []fsm.Event) {
 	}
 }
 
-// relapse forgets leases that have ended in entries that this node has missed, gives back
-// those that these have granted and that have not come, and numbers its slots anew. Polls end,
-// unless no leader knows them yet.
+// relapse recovers from missed entries. It deletes the leases that they have ended, returns the undelivered leases that
+// they have granted, and renumbers the open slots. It ends every poll that has been announced to a leader.
 func (h *host) relapse(v fsm.View) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
