@@ -88,7 +88,8 @@ func (r *run) accepted(name, target string, err error) bool {
 	return !isRefusal(err)
 }
 
-// errNoAnswer is the error of a request to Conductor's API during an election. The SDK retries all other requests.
+// errNoAnswer is the error of a request to Conductor's API, or of one item of a bulk operation, during an election.
+// The SDK retries all other requests.
 var errNoAnswer = errors.New("the request has no definite answer")
 
 func isRefusal(err error) bool {
@@ -157,10 +158,18 @@ func (r *run) bulk(ctx context.Context, action, id string) error {
 	if err != nil {
 		return err
 	}
-	if e := resp.Results[0].Error; e != nil && e.Plan == nil {
-		return &pawl.Error{Code: e.Code, Message: e.Message}
+	return bulkError(resp.Results[0].Error)
+}
+
+// bulkError converts the error that a bulk operation reports for one execution.
+func bulkError(e *apiv1.ErrorDetail) error {
+	switch {
+	case e == nil || e.Plan != nil:
+		return nil
+	case slices.Contains([]string{"no_leader", "not_leader", "unknown_outcome"}, e.Code):
+		return fmt.Errorf("%w: %s", errNoAnswer, e.Message)
 	}
-	return nil
+	return &pawl.Error{Code: e.Code, Message: e.Message}
 }
 
 func (r *run) conductor(ctx context.Context, bulk bool, action, id string) error {
