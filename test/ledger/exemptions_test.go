@@ -222,6 +222,19 @@ func (e *evidence) allowedRecoveries() int {
 	return count
 }
 
+// resumedHandlers counts the calls that error handlers in concurrent branches have made only after a recovery. The
+// failure of another branch had stopped such a handler, so the SDK could not tell that it would throw the error again.
+func (e *evidence) resumedHandlers(before, after []call) int {
+	resumed := map[string]bool{}
+	for _, c := range after {
+		id := nodeID(c.Item)
+		if e.program.inHandler(id) && e.program.inside(id, concurrent) && !slices.ContainsFunc(before, func(b call) bool { return b.Item == c.Item }) {
+			resumed[c.Item] = true
+		}
+	}
+	return len(resumed)
+}
+
 // breakerWasOpen reports whether a recovery may have started before the circuit breaker had closed. A lost reply
 // opens it again.
 func (e *evidence) breakerWasOpen() bool {

@@ -162,7 +162,11 @@ func (r *run) recover(ctx context.Context) bool {
 	if !r.mustBeRepairable() {
 		return false
 	}
-	if r.taken["recover"] >= r.allowedRecoveries() && !r.breakerWasOpen() && !r.closeBreaker(ctx) {
+	if r.taken["recover"] == 0 {
+		r.callsBeforeRecovery = len(r.calls)
+	}
+	allowed := r.allowedRecoveries() + r.resumedHandlers(r.calls[:r.callsBeforeRecovery], r.calls[r.callsBeforeRecovery:])
+	if r.taken["recover"] >= allowed && !r.breakerWasOpen() && !r.closeBreaker(ctx) {
 		r.fail(violated("incomplete repair", "the execution has failed again, although the bank accepts all payments"))
 		return false
 	}

@@ -58,6 +58,8 @@ type run struct {
 	// calls lists the bank's requests in order.
 	calls                         []call
 	started, progressed, deployed time.Time
+	// callsBeforeRecovery is the length of calls at the first recovery.
+	callsBeforeRecovery int
 	// stallDeployments counts the deployments with which the driver has tried to end a stall.
 	stallDeployments int
 	history          []string

@@ -69,6 +69,21 @@ func TestRecoveryReplacesOnlyAJSONChildWithoutATaskToResume(t *testing.T) {
 	}
 }
 
+func TestOnlyAResumedHandlerOfABranchAllowsAnotherRecovery(t *testing.T) {
+	handle := func(payment, alert string) *node {
+		return &node{Op: "handle", Body: []*node{seq(&node{Op: "pay", ID: payment}), seq(&node{Op: "pay", ID: alert})}}
+	}
+	e := &evidence{}
+	e.program = seq(&node{Op: "each", Body: []*node{handle("p1", "p2")}}, handle("p3", "p4"))
+	before := []call{{request: request{Item: "p2_0"}}}
+	for item, want := range map[string]int{"p2_1": 1, "p2_0": 0, "p1_1": 0, "p4": 0} {
+		attempt := call{request: request{Item: item}}
+		if got := e.resumedHandlers(before, []call{attempt, attempt}); got != want {
+			t.Errorf("two attempts of %s count as %d resumed handlers, want %d", item, got, want)
+		}
+	}
+}
+
 func TestUnknownOutcomeMustBeListedWithItsKey(t *testing.T) {
 	for key, valid := range map[string]bool{"a": true, "b": false} {
 		e := failedChild()

@@ -124,6 +124,28 @@ def test_a_failure_omits_the_errors_of_a_batch_that_the_code_has_caught() -> Non
     assert (run.ending.cause, run.ending.unhandled) == ("b", ())
 
 
+@pytest.mark.parametrize(("stopped", "unhandled"), [(False, ("a__2",)), (True, ())])
+def test_a_failure_omits_an_error_whose_handler_it_has_stopped(stopped: bool, unhandled: tuple[str, ...]) -> None:
+    async def item(n: int) -> None:
+        try:
+            await a(n)
+        except pawl.StepFailed:
+            await b(n)  # Until the handler ends, this call may be a fallback.
+            raise
+
+    async def body() -> None:
+        async with asyncio.TaskGroup() as group:
+            group.create_task(item(1))
+            group.create_task(item(2))
+
+    run = Execution(body).end("a", outcome=FAILED).run()
+    if stopped:
+        run.end("b").end("a__2", outcome=FAILED).run()
+    else:
+        run.end("a__2", outcome=FAILED).run().end("b").end("b__2").run()
+    assert (run.ending.cause, run.ending.unhandled) == ("a", unhandled)
+
+
 def test_a_failure_omits_a_slow_call_that_a_fallback_has_replaced() -> None:
     run = Execution(lambda: [pawl.spawn(a).done() or b(), undo()]).end("a", outcome=FAILED).end("b").run()
     assert run.end("undo", outcome=FAILED).run().ending.unhandled == ()
