@@ -116,7 +116,9 @@ func (r *run) resolveStall(ctx context.Context, x *apiv1.Execution) {
 		return
 	}
 	if !r.mayStall() || x.Id != r.root {
-		r.fail(violated("stall without a cause", "%s", x.StallReason))
+		if !r.killHidesStall(x.StallReason) {
+			r.fail(violated("stall without a cause", "%s", x.StallReason))
+		}
 		return
 	}
 	if time.Since(r.deployed) < deploymentInterval {

@@ -202,6 +202,12 @@ func (e *evidence) mayAskAboutRepeats() bool {
 	return len(e.afterFailure) > 0 && len(e.program.find(is("try", "handle"))) > 0
 }
 
+// killHidesStall reports whether the reason of a stall is only that the driver has killed the worker of the last
+// attempt. The driver then waits for the next attempt, which reports the actual reason.
+func (e *evidence) killHidesStall(reason string) bool {
+	return e.fault == "kill-workers" && strings.Contains(reason, "did not renew its lease")
+}
+
 // allowedRecoveries returns the number of retries that may be necessary to complete an execution.
 func (e *evidence) allowedRecoveries() int {
 	count := max(1, e.lostKeyedChildren()) // A later item can lose its own race after the retry.

@@ -66,6 +66,24 @@ func TestUnchangedCodeMayNotStall(t *testing.T) {
 	}
 }
 
+func TestOnlyAKilledWorkerExcusesALostLeaseAsAStallReason(t *testing.T) {
+	const lost = `worker "w" was lost: it did not renew its lease within 6000 ms`
+	for _, c := range []struct {
+		fault, reason string
+		allowed       bool
+	}{
+		{"kill-workers", lost, true},
+		{"kill-workers", "the function has a bug", false},
+		{"", lost, false},
+	} {
+		r := &run{}
+		r.fault, r.program = c.fault, &node{Op: "pay", ID: "p1"}
+		if r.resolveStall(t.Context(), &apiv1.Execution{StallReason: c.reason}); (r.err == nil) != c.allowed {
+			t.Errorf("got the error %v for %+v", r.err, c)
+		}
+	}
+}
+
 func TestOracleReportsOtherProgramsAndBuilds(t *testing.T) {
 	program := seq(&node{Op: "pay", ID: "p1"})
 	e := evidence{scenario: scenario{program: program, builds: []*node{program}}, pinning: pinning{build: "ledger/a"}}
