@@ -31,8 +31,9 @@ typescript-sdk-test-build: typescript-sdk-build
 typescript-sdk-test: typescript-sdk-test-build program
 	PAWL_BINARY='$(CURDIR)/bin/pawl' node --test --test-concurrency=3 --test-timeout=300000 $(TS_SDK)/build/*.test.js
 
+# Node applies the timeout to each file. One file tests PAWL_RUNS seeds, so each of them adds 30 seconds.
 typescript-ai-test: typescript-ai-packages typescript-sdk-test-build program
-	PAWL_BINARY='$(CURDIR)/bin/pawl' $(LOOPBACK_ONLY) '$(NODE22)' --test --test-timeout=300000 $(TS_SDK)/build/ai/*.test.js
+	PAWL_BINARY='$(CURDIR)/bin/pawl' $(LOOPBACK_ONLY) '$(NODE22)' --test --test-timeout=$$((300000 + 30000 * $(or $(PAWL_RUNS),0))) $(TS_SDK)/build/ai/*.test.js
 
 typescript-ai-packages: typescript-sdk-packages $(NODE22)
 
