@@ -292,6 +292,83 @@ def test_new_optional_parameter_matches_the_records_of_an_async_function(client:
         assert (execution.result(DEADLINE), sorted(runs)) == ([1, 2, 1], [1, 1, 2])
 
 
+class Charge(BaseModel):
+    order: str = "A-1"
+
+
+class Refund(BaseModel):
+    order: str = "A-1"
+    reason: str = "goodwill"
+
+
+class Reversal(Charge):
+    reason: str = "goodwill"
+
+
+def posting(name: str, annotation: Any, first: Any, second: Any, posted: list[Any], remote: bool = False):
+    """Returns a program that posts two entries, and waits for a signal between them."""
+
+    @pawl.step(name=f"{name}_post")
+    def post(entry: annotation) -> None:
+        posted.append(entry)
+
+    call = pawl.remote_step(post.name, type(None)) if remote else post
+
+    @pawl.durable(name=name)
+    def main() -> None:
+        call(entry=first)
+        pawl.wait_for("go")
+        call(entry=second)
+
+    return main, post
+
+
+@pytest.mark.parametrize(
+    ("annotation", "other", "remote"),
+    [
+        (Charge | Refund, Refund(), False),
+        (Refund | Charge, Refund(), False),
+        (Charge, Reversal(), False),
+        (list[Charge | Refund], Refund(), False),
+        (Charge | Refund, Refund(), True),
+    ],
+    ids=["union", "reversed-union", "subclass", "list", "remote"],
+)
+def test_another_class_is_not_a_new_optional_field(client: pawl.Client, name: str, annotation, other, remote) -> None:
+    posted: list[Any] = []
+    charge, other = ([Charge()], [other]) if annotation == list[Charge | Refund] else (Charge(), other)
+    with deployed(client, *(old := posting(name, annotation, charge, other, posted, remote))):
+        until_call(execution := client.start(old[0]), "go")
+    swapped = posting(name, annotation, other, charge, posted, remote)
+    if not remote:
+        assert "passes other arguments" in findings(client, *swapped)
+    with deployed(client, *swapped):
+        execution.signal("go", 0)
+        eventually(lambda: execution.info().stalled or len(posted) > 1)
+    assert posted == [charge]
+    with deployed(client, *old):
+        retry(execution)
+        execution.result(DEADLINE)
+    assert posted == [charge, other]
+
+
+def test_member_of_a_union_may_gain_an_optional_field(client: pawl.Client, name: str) -> None:
+    class Tipped(BaseModel):
+        order: str = "A-1"
+        tip: int = 0
+
+    class Note(BaseModel):
+        text: str
+
+    posted: list[Any] = []
+    with deployed(client, *(old := posting(name, Charge | Note, Charge(), Charge(), posted))):
+        until_call(execution := client.start(old[0]), "go")
+    with deployed(client, *posting(name, Tipped | Note, Tipped(), Tipped(), posted)):
+        execution.signal("go", 0)
+        execution.result(DEADLINE)
+    assert posted == [Charge(), Tipped()]
+
+
 def test_outdated_worker_declines_a_new_parameter(client: pawl.Client, name: str) -> None:
     @pawl.step(name=f"{name}_bill")
     def old(total: int) -> int:

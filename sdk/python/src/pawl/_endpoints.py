@@ -52,8 +52,8 @@ class MethodEndpoint(Endpoint[..., Any]):
             raise PayloadError(f"the field {ENTITY_KEY} is reserved; pass the key to pawl.ref")
         return f'{{"{ENTITY_KEY}":{to_json(self._scope)}{"" if text == "{}" else ","}{text[1:]}'
 
-    def _decode_input(self, text: str) -> None:
-        self._method._decode_input(remove_member(text, ENTITY_KEY)[0])
+    def _decode_input(self, text: str) -> Any:
+        return self._method._decode_input(remove_member(text, ENTITY_KEY)[0])
 
     def _with_defaults(self, value: Any) -> Any:
         return self._method._with_defaults(value["arguments"])
@@ -106,12 +106,13 @@ class RequestEndpoint(Endpoint[..., Any]):
         members["payload"], members[TAGS_KEY] = unwrap(payload)
         return join_object(members)
 
-    def _decode_input(self, text: str) -> None:
-        members = split_object(text)
+    def _decode_input(self, text: str) -> Any:
+        members, start, payload = split_object(text), None, None
         if "start" in members and (function := find_function(self._function)) is not None:
-            function._decode_input(members["start"])
+            start = function._decode_input(members["start"])
         if members.get("payload", "null") != "null":
-            decode_unwrapped(self._payload, members["payload"], members.get(TAGS_KEY, ""))
+            payload = decode_unwrapped(self._payload, members["payload"], members.get(TAGS_KEY, ""))
+        return start, payload
 
     def _with_defaults(self, value: Any) -> Any:
         if isinstance(self._start, Mapping) and (function := find_function(self._function)) is not None:

@@ -308,8 +308,8 @@ class Target(Startable[P, T]):
             return message_of(error) or type(error).__name__
         return ""
 
-    def _decode_input(self, text: str) -> None:
-        """Decodes an input as the target will, if its types are known."""
+    def _decode_input(self, text: str) -> Any:
+        """Decodes an input as the target will. Returns None if its types are unknown."""
 
     def _client_usage(self) -> str:
         return f"use {self.name}.start(...) or {self.name}.run(...)"
@@ -335,7 +335,7 @@ class Target(Startable[P, T]):
         call = Call(self._kind, self.name, text, digest_value(value, text), self.was, self.version)
         call.refusal, call.foreign = refusal, self._foreign
         if branch.machine.matcher.loaded and branch.machine.forward_only:
-            call.arguments, call.with_defaults = value, self._with_defaults
+            call.arguments, call.with_defaults, call.decode = value, self._with_defaults, self._decode_input
         if (self._raise_errors or self._read_only) and (run := current_invocation.get()) and run.code.forward_only:
             call.raise_errors, call.read_only = self._raise_errors, self._read_only
         if (options := self._options) is not None:
@@ -420,8 +420,8 @@ class _Declaration(Target[P, T]):
             raise ValueError(conflict)
         return self._signature.input.encode(value, must_fit=in_function and self._kind == STEP, raw=not in_function)
 
-    def _decode_input(self, text: str) -> None:
-        self._signature.arguments(text)
+    def _decode_input(self, text: str) -> Any:
+        return self._signature.arguments(text)
 
     def _with_defaults(self, value: Any) -> Any:
         defaults = self._signature.input.defaults

@@ -43,9 +43,30 @@ def match_by_defaults(records: deque[Record], call: Call) -> Record | None:
         recorded = _recorded_input(record)
         if call.kind == SEND and recorded == current:  # Only the digest shows that the signal has another key.
             continue
-        if _difference(recorded, current, arguments, "") is None:
+        if _difference(recorded, current, arguments, "") is not None:
+            continue
+        if _classes(_decoded(call, record.input)) == _classes(_decoded(call, call.input)):
             return record
     return None
+
+
+def _decoded(call: Call, text: str) -> Any:
+    assert call.decode is not None
+    try:
+        return call.decode(text)
+    except Exception:  # A validator may raise anything.
+        return None
+
+
+def _classes(value: Any) -> Any:
+    """Returns the classes of the models in a value. A Refund is not a Charge that has gained an optional field."""
+    if is_record(type(value)):
+        return type(value), [_classes(getattr(value, name, None)) for name, _ in _fields_of(value.__class__).values()]
+    if isinstance(value, Mapping):
+        return {key: classes for key, item in value.items() if (classes := _classes(item))}
+    if isinstance(value, set | frozenset):
+        return set(map(type, value))
+    return list(map(_classes, value)) if isinstance(value, list | tuple | deque) else None
 
 
 def changed_field(call: Call, record: Record) -> str:

@@ -125,9 +125,10 @@ class Call:
     location: str = ""  # the application's source line
     fields: str = ""  # the declaration of the type of a signal or a callback
     foreign: bool = False  # Another program declares the result, so the caller's type may be a partial model.
-    # These two are set only if the call may match a record that lacks its optional fields.
+    # These three are set only if the call may match a record that lacks its optional fields.
     arguments: Any = None  # the value that input encodes
     with_defaults: Callable[[Any], Any] | None = None  # adds the defaults of the parameters to arguments
+    decode: Callable[[str], Any] | None = None  # decodes an input as the target does
 
     @property
     def address(self) -> Address:

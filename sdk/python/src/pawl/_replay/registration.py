@@ -13,7 +13,7 @@ def declared_registration(call: Call, record: Record, forward_only: bool) -> Cal
         return None
     undo = Call(COMPENSATION, call.compensated_by, call.input, call.digest, domain=call.domain, child=child)
     undo.scope, undo.joined, undo.seen_failure = call.scope, call.joined, call.seen_failure
-    undo.arguments, undo.with_defaults = call.arguments, call.with_defaults
+    undo.arguments, undo.with_defaults, undo.decode = call.arguments, call.with_defaults, call.decode
     if forward_only and not child:
         undo.replaces = record.ref
     return undo
