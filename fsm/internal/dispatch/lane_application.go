@@ -47,7 +47,10 @@ func callerOfLane(s *state.State, t *state.Task, q *state.Queue) (caller, applic
 	if !s.HasNamedApplications() || q.Build != "" || t.Job != state.JobNone {
 		return caller, 0
 	}
-	switch e := s.ExecOf(t); {
+	e := s.ExecOf(t)
+	switch earlier := applicationOfEarlierWork(s, e, t); {
+	case caller == 0 && runsItself(s, s.ApplicationName(earlier), q):
+		return command.UnnamedCaller, earlier
 	case e.Function == nil:
 	case caller != 0:
 		return caller, e.Function.Application
@@ -61,11 +64,48 @@ func callerOfLane(s *state.State, t *state.Task, q *state.Queue) (caller, applic
 	return 0, 0
 }
 
+// applicationOfEarlierWork returns the named application that a retry or a compensation stays in, or 0. Another
+// application's step of the same name may use another provider, which knows neither the idempotency key nor the payment.
+func applicationOfEarlierWork(s *state.State, e *state.Execution, t *state.Task) command.CallerID {
+	if app := t.RareState().Application; app != 0 || !e.IsCompensation(t) {
+		return app
+	}
+	row, _ := s.Compensations.Get(e.CompensationKey(state.RunningCompensation))
+	return row.Application
+}
+
+// recordOwner runs when an offer takes a ready step. If the step reaches a named application because that owns it, or
+// because of earlier work, its retries stay there. The caller must be allowed to change t.
+func recordOwner(s *state.State, e *state.Execution, t *state.Task) {
+	if !s.HasNamedApplications() {
+		return
+	}
+	q, _ := s.Queues.Get(t.Queue)
+	if app := q.LaneCaller(t); app.IsApplication() && (FollowsOwner(s, q, t) || app == applicationOfEarlierWork(s, e, t)) {
+		t.StayInApplication(app)
+	}
+}
+
 // runsItself reports whether an application keeps its calls of the step of q, although the calling worker does not serve
 // that step, or shares it.
 func runsItself(s *state.State, app string, q *state.Queue) bool {
 	d := s.DeclarersOf(state.CodeName{Name: string(q.Name), Step: true})
 	return slices.Contains(d.Private, app) || d.Owner != "" && d.Has(app)
+}
+
+// keepsLane reports whether l.Application exists, and still runs the tasks of a lane whose caller is command.UnnamedCaller.
+func keepsLane(s *state.State, q *state.Queue, l *state.Lane) bool {
+	app := s.ApplicationName(l.Application)
+	return app != "" && (l.FunctionQueue == q.ID || runsItself(s, app, q))
+}
+
+// FollowsOwner reports whether a ready task would move to a new owner of its queue.
+func FollowsOwner(s *state.State, q *state.Queue, t *state.Task) bool {
+	if t.Lane == 0 {
+		return true
+	}
+	l := q.Lane(t.Lane)
+	return l.Caller == 0 || l.Caller == command.UnnamedCaller && !keepsLane(s, q, l)
 }
 
 // namedSuccessor returns l.Successor if a named application decides it, or 0.
@@ -77,7 +117,7 @@ func namedSuccessor(s *state.State, q *state.Queue, l *state.Lane) command.Calle
 			return fn.Owner
 		}
 		return 0
-	case l.Caller != command.UnnamedCaller, app != "" && (l.FunctionQueue == q.ID || runsItself(s, app, q)):
+	case l.Caller != command.UnnamedCaller, keepsLane(s, q, l):
 		return l.Application
 	}
 	return cmp.Or(q.Owner, command.UnnamedCaller)

@@ -6,6 +6,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/advice"
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/internal/build"
+	"github.com/pawlhq/pawl/fsm/internal/dispatch"
 	"github.com/pawlhq/pawl/fsm/internal/state"
 )
 
@@ -26,7 +27,7 @@ func (x *Explainer) applicationAdvice(q *state.Queue, t *state.Task) advice.Text
 	}
 	text := advice.Join(" Only application ", command.Quote(app), " may run the task, so start one of its workers that serves ", command.Quote(n.Name), ".")
 	const otherIsRight = "that application has the right code for it"
-	switch followsOwner := t.Lane == 0 || q.Lane(t.Lane).Caller == 0; {
+	switch followsOwner := dispatch.FollowsOwner(s, q, t); {
 	case app == "" && other == "":
 		return advice.Text{}
 	case app == "":

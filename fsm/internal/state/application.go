@@ -86,6 +86,13 @@ func (s *State) ApplicationOf(e *Execution) string {
 	return s.DeclarersOf(CodeName{Name: s.PlanOf(e).Name}).Owner
 }
 
+// StayInApplication sets RareState.Application, unless app is 0. The caller must be allowed to change t.
+func (t *Task) StayInApplication(app command.CallerID) {
+	if app != 0 && app != t.RareState().Application {
+		t.ChangeRare(func(r *RareState) { r.Application = app })
+	}
+}
+
 // StepKey identifies a step in the code of one declarer; see command.DeclareSteps.
 type StepKey struct{ Step, Declarer string }
 

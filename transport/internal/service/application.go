@@ -200,7 +200,7 @@ func (b *builds) keepAdoptedExecutions(ctx context.Context, req *apiv1.PromoteBu
 
 // transferWarnings says which names a transfer takes from whom, and which ones stay with a promoted build.
 func transferWarnings(v fsm.View, app string) (warnings []string) {
-	byOwner, hasFunction := map[string][]string{}, false
+	byOwner, hasStep, hasFunction := map[string][]string{}, map[string]bool{}, false
 	var ofUnnamed []string
 	for _, n := range v.DeclaredBy(app) {
 		switch d, _ := v.Declarers(n); {
@@ -209,6 +209,7 @@ func transferWarnings(v fsm.View, app string) (warnings []string) {
 			warnings = append(warnings, fmt.Sprintf("%s %q stays with application %q, because a promoted build declares it; first promote a build that lacks it", n.Kind(), n.Name, d.Owner))
 		default:
 			byOwner[d.Owner], hasFunction = append(byOwner[d.Owner], n.Name), hasFunction || !n.Step
+			hasStep[d.Owner] = hasStep[d.Owner] || n.Step
 			if !n.Step && d.Owner == "" {
 				ofUnnamed = append(ofUnnamed, n.Name)
 			}
@@ -216,6 +217,13 @@ func transferWarnings(v fsm.View, app string) (warnings []string) {
 	}
 	for _, owner := range slices.Sorted(maps.Keys(byOwner)) {
 		warnings = append(warnings, fmt.Sprintf("application %q takes the new work of %s from %s", app, listNames(byOwner[owner]), worker.DescribeOwner(owner)))
+		switch {
+		case !hasStep[owner]:
+		case owner == "":
+			warnings = append(warnings, fmt.Sprintf("the retries and compensations of earlier remote calls and JSON tasks of those steps also move to %q", app))
+		default:
+			warnings = append(warnings, fmt.Sprintf("the retries and compensations of earlier calls stay in application %q, so keep its workers running until they have finished", owner))
+		}
 	}
 	if hasFunction {
 		warnings = append(warnings, fmt.Sprintf("the functions keep their triggers, settings and input fields until %q registers again, and executions that have begun in another application stay there", app))

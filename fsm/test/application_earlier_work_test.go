@@ -1,0 +1,93 @@
+package fsm_test
+
+import (
+	"testing"
+
+	"github.com/pawlhq/pawl/fsm/command"
+	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/types"
+)
+
+// callerOfOwners starts a function of mail. The applications shop and desk declare its remote steps, and shop owns them.
+func callerOfOwners(t *testing.T) (buildRig, protocol2Run) {
+	w := twoApplications(t)
+	w.name("mail", "h.v1")
+	w.start("h", `{}`)
+	l := w.leaseIn("mail", "h.v1")
+	return w, protocol2Run{&functionRun{twin: w.twin, id: l.Task.Exec, lease: l}}
+}
+
+func TestRemoteRetryAndCompensationStayInTheirApplication(t *testing.T) {
+	for _, backlog := range []bool{false, true} {
+		w, h := callerOfOwners(t)
+		h.record(throughQueue(declaresUndo("pay")))
+		h.then(command.ThenSuspend)
+		w.failLease(w.wantIn("shop", "pay"), false)
+		if backlog {
+			w.tick(60_000)
+		}
+		w.must(&command.ChangeApplication{Name: "desk", Take: true})
+		policyRig(w.entityRig).restart()
+		w.tick(60_000)
+		w.complete(w.wantIn("shop", "pay"), `{}`)
+
+		h.lease = w.leaseIn("mail", "h.v1")
+		h.record(throughQueue(declaresUndo("pay__2")))
+		w.complete(w.wantIn("desk", "pay"), `{}`)
+		h.then(command.ThenFail)
+		w.complete(w.wantIn("desk", "undo"), `{}`)
+		w.failLease(w.wantIn("shop", "undo"), false)
+		w.tick(60_000)
+		w.complete(w.wantIn("shop", "undo"), `{}`)
+		policyRig(w.entityRig).wantStatus(h.id, types.Failed)
+	}
+}
+
+func TestRegisteredCompensationStaysWithTheOwnerAtItsRegistration(t *testing.T) {
+	w, h := callerOfOwners(t)
+	h.record(command.Call{Kind: def.CallCompensation, Ref: "compensate.undo", Name: "undo"})
+	w.must(&command.ChangeApplication{Name: "desk", Take: true})
+	h.then(command.ThenFail)
+	w.wantIn("shop", "undo")
+}
+
+func TestRepairOfAJSONTaskStaysInItsApplication(t *testing.T) {
+	w := twoApplications(t)
+	w.define(`{"name": "order", "version": 1, "tasks": [{"name": "pay", "taskReferenceName": "pay"}]}`)
+	id := w.start("order", `{}`)
+	w.failLease(w.wantIn("shop", "pay"), true)
+	w.must(&command.ChangeApplication{Name: "desk", Take: true})
+	w.must(&command.RetryExecution{Exec: id})
+	w.failLease(w.wantIn("shop", "pay"), true)
+	w.must(&command.RestartExecution{Exec: id})
+	w.wantIn("desk", "pay")
+}
+
+func TestEarlierWorkFollowsTheOwnerOnceItsApplicationGivesItUp(t *testing.T) {
+	for name, giveUp := range map[string]*command.ChangeApplication{
+		"release": {Name: "shop", Release: []string{"undo"}},
+		"delete":  {Name: "shop", Delete: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, h := callerOfOwners(t)
+			h.record(throughQueue(declaresUndo("pay")))
+			w.complete(w.wantIn("shop", "pay"), `{}`)
+			w.must(&command.ChangeApplication{Name: "desk", Take: true})
+			h.then(command.ThenFail)
+			w.wantAdvice(h.id, "pawl build promote shop --release undo")
+			w.must(giveUp)
+			w.wantIn("desk", "undo")
+		})
+	}
+}
+
+func TestReleasedEarlierWorkOfTheOwnerWaitsForATransfer(t *testing.T) {
+	w, h := callerOfOwners(t)
+	h.record(throughQueue(declaresUndo("pay")))
+	w.complete(w.wantIn("shop", "pay"), `{}`)
+	h.then(command.ThenFail)
+	w.must(&command.ChangeApplication{Name: "shop", Release: []string{"undo"}})
+	w.wantAdvice(h.id, "pawl build promote desk --take")
+	w.must(&command.ChangeApplication{Name: "desk", Take: true})
+	w.wantIn("desk", "undo")
+}
