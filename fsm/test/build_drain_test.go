@@ -215,6 +215,21 @@ func TestRestartWithoutABuildIgnoresTheBuildOfTheParent(t *testing.T) {
 	w.leaseFrom("g.v1")
 }
 
+func TestChildWithoutABuildDoesNotReturnToTheBuildOfItsParent(t *testing.T) {
+	w := newBuildRig(t)
+	w.must(&command.RegisterFunction{Name: "g", Version: 1})
+	w.deploy("shop/1", "f.v1", "g.v1")
+	w.run("shop/1:f.v1").record(callNamed(def.CallChild, "g"))
+	child := w.leaseFrom("shop/1:g.v1")
+	child.then(command.ThenFail)
+	w.promote("shop/none", 100)
+	w.must(&command.RetryExecution{Exec: child.id, Build: "shop/none"})
+	for range 2 {
+		w.leaseFrom("g.v1").then(command.ThenContinue)
+	}
+	w.leaseFrom("g.v1")
+}
+
 func TestMovedChildDoesNotReturnToTheBuildOfItsEndedParent(t *testing.T) {
 	w := newBuildRig(t)
 	w.deploy("shop/1", "f.v1", "g.v1")

@@ -115,7 +115,7 @@ func Select(s *state.State, e *state.Execution, pin state.BuildPin) (build strin
 	switch o, owned := s.Owners.Get(x.name); {
 	case pin.Explicit && x.try(pin.Own):
 		return x.build, x.version
-	case pin.Explicit && command.IsNoBuild(pin.Own) && !owned && s.Since(movesOverrideParents) && x.tryPlain():
+	case command.IsNoBuild(pin.Own) && !owned && s.Since(movesOverrideParents) && x.tryPlain():
 	case isInOtherApplication(s, e, o.Application):
 	case alwaysHasDomain(s, e):
 		x.tryPlain()
