@@ -203,31 +203,26 @@ func TestRestartWithoutABuildIgnoresTheCurrentBuild(t *testing.T) {
 	w.leaseFrom("f.v1")
 }
 
-func TestRestartWithoutABuildIgnoresTheBuildOfTheParent(t *testing.T) {
-	w := newBuildRig(t)
-	w.must(&command.RegisterFunction{Name: "g", Version: 1})
-	w.deploy("shop/1", "f.v1", "g.v1")
-	w.run("shop/1:f.v1").record(callNamed(def.CallChild, "g"))
-	child := w.leaseFrom("shop/1:g.v1")
-	child.then(command.ThenFail)
-	w.promote("shop/none", 100)
-	w.must(&command.RestartExecution{Exec: child.id, Build: "shop/none"})
-	w.leaseFrom("g.v1")
-}
-
 func TestChildWithoutABuildDoesNotReturnToTheBuildOfItsParent(t *testing.T) {
-	w := newBuildRig(t)
-	w.must(&command.RegisterFunction{Name: "g", Version: 1})
-	w.deploy("shop/1", "f.v1", "g.v1")
-	w.run("shop/1:f.v1").record(callNamed(def.CallChild, "g"))
-	child := w.leaseFrom("shop/1:g.v1")
-	child.then(command.ThenFail)
-	w.promote("shop/none", 100)
-	w.must(&command.RetryExecution{Exec: child.id, Build: "shop/none"})
-	for range 2 {
-		w.leaseFrom("g.v1").then(command.ThenContinue)
+	for name, move := range map[string]func(types.ExecID) command.Body{
+		"retry":   func(id types.ExecID) command.Body { return &command.RetryExecution{Exec: id, Build: "shop/none"} },
+		"restart": func(id types.ExecID) command.Body { return &command.RestartExecution{Exec: id, Build: "shop/none"} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newBuildRig(t)
+			w.must(&command.RegisterFunction{Name: "g", Version: 1})
+			w.deploy("shop/1", "f.v1", "g.v1")
+			w.run("shop/1:f.v1").record(callNamed(def.CallChild, "g"))
+			child := w.leaseFrom("shop/1:g.v1")
+			child.then(command.ThenFail)
+			w.promote("shop/none", 100)
+			w.must(move(child.id))
+			for range 3 {
+				w.leaseFrom("g.v1").then(command.ThenContinue)
+			}
+			w.leaseFrom("g.v1")
+		})
 	}
-	w.leaseFrom("g.v1")
 }
 
 func TestMovedChildDoesNotReturnToTheBuildOfItsEndedParent(t *testing.T) {

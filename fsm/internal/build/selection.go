@@ -116,6 +116,9 @@ func Select(s *state.State, e *state.Execution, pin state.BuildPin) (build strin
 	case pin.Explicit && x.try(pin.Own):
 		return x.build, x.version
 	case command.IsNoBuild(pin.Own) && !owned && s.Since(movesOverrideParents) && x.tryPlain():
+		if !UsesPlainQueues(inheritedBuild(s, e)) { // Without the pin, the next round would return to that build.
+			x.build = pin.Own
+		}
 	case isInOtherApplication(s, e, o.Application):
 	case alwaysHasDomain(s, e):
 		x.tryPlain()
