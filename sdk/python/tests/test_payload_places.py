@@ -13,6 +13,7 @@ from typing import Any
 
 import pytest
 from pydantic import BaseModel, Field
+from pydantic_core import to_jsonable_python
 from support import DEADLINE, Cluster, eventually, failure_of
 
 import pawl
@@ -331,8 +332,9 @@ def posting(name: str, annotation: Any, first: Any, second: Any, posted: list[An
         (Charge, Reversal(), False),
         (list[Charge | Refund], Refund(), False),
         (Charge | Refund, Refund(), True),
+        (Any, Refund(), False),
     ],
-    ids=["union", "reversed-union", "subclass", "list", "remote"],
+    ids=["union", "reversed-union", "subclass", "list", "remote", "any"],
 )
 def test_another_class_is_not_a_new_optional_field(client: pawl.Client, name: str, annotation, other, remote) -> None:
     posted: list[Any] = []
@@ -340,16 +342,15 @@ def test_another_class_is_not_a_new_optional_field(client: pawl.Client, name: st
     with deployed(client, *(old := posting(name, annotation, charge, other, posted, remote))):
         until_call(execution := client.start(old[0]), "go")
     swapped = posting(name, annotation, other, charge, posted, remote)
-    if not remote:
-        assert "passes other arguments" in findings(client, *swapped)
+    assert "passes other arguments" in findings(client, *swapped)
     with deployed(client, *swapped):
         execution.signal("go", 0)
         eventually(lambda: execution.info().stalled or len(posted) > 1)
-    assert posted == [charge]
+    assert len(posted) == 1
     with deployed(client, *old):
         retry(execution)
         execution.result(DEADLINE)
-    assert posted == [charge, other]
+    assert to_jsonable_python(posted) == to_jsonable_python([charge, other])
 
 
 def test_member_of_a_union_may_gain_an_optional_field(client: pawl.Client, name: str) -> None:

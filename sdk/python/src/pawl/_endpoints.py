@@ -146,6 +146,9 @@ class SignalEndpoint(Endpoint[..., None]):
         members = {key: to_json(item) for key, item in self._target.items()}
         return join_object(members | {"payload": self._payload.encode(value["payload"], must_fit=True)})
 
+    def _decode_input(self, text: str) -> Any:
+        return self._payload.decode(split_object(text)["payload"])
+
     def _start_request(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> StartExecutionRequest:
         raise TypeError(f"the signal {self.name} cannot be started; {self._client_usage()}")
 

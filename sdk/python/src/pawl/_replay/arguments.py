@@ -45,7 +45,9 @@ def match_by_defaults(records: deque[Record], call: Call) -> Record | None:
             continue
         if _difference(recorded, current, arguments, "") is not None:
             continue
-        if _classes(_decoded(call, record.input)) == _classes(_decoded(call, call.input)):
+        # A Refund is not a Charge that has gained an optional field. Only the target's types show what a record held.
+        classes = _classes(_decoded(call, call.input))
+        if set(_classes(call.arguments)) <= set(classes) and _classes(_decoded(call, record.input)) == classes:
             return record
     return None
 
@@ -58,15 +60,18 @@ def _decoded(call: Call, text: str) -> Any:
         return None
 
 
-def _classes(value: Any) -> Any:
-    """Returns the classes of the models in a value. A Refund is not a Charge that has gained an optional field."""
+def _classes(value: Any) -> list[type]:
+    """Returns the classes of all models and dataclasses in a value."""
     if is_record(type(value)):
-        return type(value), [_classes(getattr(value, name, None)) for name, _ in _fields_of(value.__class__).values()]
-    if isinstance(value, Mapping):
-        return {key: classes for key, item in value.items() if (classes := _classes(item))}
-    if isinstance(value, set | frozenset):
-        return set(map(type, value))
-    return list(map(_classes, value)) if isinstance(value, list | tuple | deque) else None
+        return [
+            type(value),
+            *_classes([getattr(value, name, None) for name, _ in _fields_of(value.__class__).values()]),
+        ]
+    if not isinstance(value, Mapping | list | tuple | deque | set | frozenset):
+        return []
+    items = [value[key] for key in sorted(value, key=repr)] if isinstance(value, Mapping) else value
+    classes = [cls for item in items for cls in _classes(item)]
+    return sorted(classes, key=id) if isinstance(value, set | frozenset) else classes
 
 
 def changed_field(call: Call, record: Record) -> str:

@@ -74,13 +74,6 @@ def _number_of(ref: str, name: str) -> int:
     return int(digits) if digits.isdecimal() else 1
 
 
-def _used_by_another_call(call: Call, record: Record) -> Stall:
-    return Stall(
-        f"the function calls {call.name} with the arguments of the recorded call {record.ref}, but an earlier "
-        f"call of {call.name} with other arguments has used that record; guard the added call with pawl.since"
-    )
-
-
 class _Group:
     """The loaded records of one kind and name, oldest first."""
 
@@ -90,7 +83,6 @@ class _Group:
         self.called = False
         self.records: deque[Record] = deque()
         self.taken: dict[int, Record] = {}  # records that went to a call with other arguments
-        self.extended: dict[int, Record] = {}  # records that went to a call with additional optional fields
         self._by_digest: dict[int, list[Record]] | None = None  # newest first
 
     def with_digest(self, digest: int) -> Record | None:
@@ -279,7 +271,7 @@ class Matcher:
             self.replies.use(call)
         elif call.kind == CALLBACK:
             self._callback_ids.add(call.key)
-        same = oldest = taken = extended = None
+        same = oldest = taken = None
         for name in (call.name, *call.was):
             if (group := self._groups.get((name, call.kind, False))) is None:
                 continue
@@ -291,7 +283,7 @@ class Matcher:
                 while (value := first_unused(group.records)) is not None and self._order.has_passed(value):
                     group.records.popleft()
             same, oldest = older(same, group.with_digest(call.digest)), older(oldest, first_unused(group.records))
-            taken, extended = taken or group.taken.get(call.digest), extended or group.extended.get(call.digest)
+            taken = taken or group.taken.get(call.digest)
         if same is not oldest and call.with_defaults and (equal := self._equal_by_defaults(call)):
             return self._match_with_digest(call, equal.digest)
         if call.key and call.kind in KEYED:
@@ -310,8 +302,6 @@ class Matcher:
             taken = None  # A later sleep may have the duration that an edited sleep had before.
         if same is None and taken is not None:
             return self._revoke(call, taken)
-        if same is None and extended is not None and not call.key and call.kind != COMPENSATION:
-            raise _used_by_another_call(call, extended)  # The code still has the old type, so it has gained no field.
         if (record := same or oldest) is None or (same is None and not self._fits_by_place(call, record)):
             return None
         group = self._group_of(record)
@@ -358,7 +348,6 @@ class Matcher:
         finally:
             call.digest, call.with_defaults = own
         if record is not None and record.digest == recorded:
-            self._group_of(record).extended[recorded] = record
             record.digest = call.digest  # Later checks treat the record as equal.
         return record
 
@@ -373,7 +362,10 @@ class Matcher:
 
     def _revoke(self, call: Call, record: Record) -> Record:
         if record.delivered or record.dropped:
-            raise _used_by_another_call(call, record)
+            raise Stall(
+                f"the function calls {call.name} with the arguments of the recorded call {record.ref}, but an earlier "
+                f"call of {call.name} with other arguments has used that record; guard the added call with pawl.since"
+            )
         del self._group_of(record).taken[record.digest]
         record.guess = None
         self._order.use(record, by_place=False)
