@@ -225,6 +225,15 @@ func TestChildWithoutABuildDoesNotReturnToTheBuildOfItsParent(t *testing.T) {
 	}
 }
 
+func TestStalledChildIsNotAdvisedToWaitForAPromotion(t *testing.T) {
+	w := newBuildRig(t)
+	w.deploy("shop/1", "f.v1", "g.v1")
+	w.run("shop/1:f.v1").record(callNamed(def.CallChild, "g"))
+	child := w.leaseFrom("shop/1:g.v1")
+	w.must(&command.FailTask{Task: child.lease.Task, Lease: child.lease.Lease, Reason: "renamed", CodeMismatch: true})
+	policyRig(w.entityRig).wantWhy(child.id, explain.WhyStalled, `is pinned to build "shop/1". Run`)
+}
+
 func TestMovedChildDoesNotReturnToTheBuildOfItsEndedParent(t *testing.T) {
 	w := newBuildRig(t)
 	w.deploy("shop/1", "f.v1", "g.v1")

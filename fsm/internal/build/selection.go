@@ -235,6 +235,11 @@ func inheritedBuild(s *state.State, e *state.Execution) string {
 	return build
 }
 
+// InheritsItsBuild reports whether e is on a pinned build that Select prefers to any promoted one.
+func InheritsItsBuild(s *state.State, e *state.Execution) bool {
+	return s.PlanOf(e).Entity == "" && !UsesPlainQueues(e.Build()) && inheritedBuild(s, e) == e.Build()
+}
+
 // alwaysHasDomain reports whether the domains of a function or a job leave its task no other queue.
 func alwaysHasDomain(s *state.State, e *state.Execution) bool {
 	var domain string

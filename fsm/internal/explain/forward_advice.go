@@ -7,7 +7,6 @@ import (
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/internal/build"
-	"github.com/pawlhq/pawl/fsm/internal/deploy"
 	"github.com/pawlhq/pawl/fsm/internal/dispatch"
 	"github.com/pawlhq/pawl/fsm/internal/effects"
 	"github.com/pawlhq/pawl/fsm/internal/function"
@@ -95,7 +94,7 @@ func (x *Explainer) buildOfFix(e *state.Execution, t *state.Task) advice.Text {
 	switch remote := x.remoteBuildAdvice(e, t); {
 	case remote.Words != "" && !function.AwaitsCorrection(x.S, t):
 		return remote
-	case deploy.FollowsPromotions(x.S, e):
+	case followsPromotions(x.S, e):
 		return promotionAdvice(e)
 	case build.UsesPlainQueues(e.Build()):
 		return advice.Text{}

@@ -23,7 +23,7 @@ func (x *Explainer) stallAdvice(e *state.Execution, t *state.Task) advice.Text {
 	if e.Build() == "" {
 		return advice.Join(first, "Deploy code that fixes this: ")
 	}
-	if deploy.FollowsPromotions(x.S, e) {
+	if followsPromotions(x.S, e) {
 		return advice.Join(first, promotionAdvice(e), "The error is: ")
 	}
 	return advice.Join(first, "The execution is pinned to build ", command.Quote(e.Build()), ". Run ", state.AdviseMove(e.ID, "").If(buildHasFix),
@@ -32,7 +32,12 @@ func (x *Explainer) stallAdvice(e *state.Execution, t *state.Task) advice.Text {
 
 const buildHasFix = "another build has the fix"
 
-// promotionAdvice names the remedies for an execution for which deploy.FollowsPromotions is true.
+// followsPromotions reports whether a promotion would move a stalled execution.
+func followsPromotions(s *state.State, e *state.Execution) bool {
+	return deploy.FollowsPromotions(s, e) && !build.InheritsItsBuild(s, e)
+}
+
+// promotionAdvice names the remedies for an execution for which followsPromotions is true.
 func promotionAdvice(e *state.Execution) advice.Text {
 	return advice.Join("The execution is pinned to build ", command.Quote(e.Build()), ", but it has made no call, so it follows a promotion. ",
 		"Run ", state.AdviseOnBuild("promote", "").If(buildHasFix), " to roll back or to deploy a fix, or move only this execution with ",
