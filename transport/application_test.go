@@ -36,7 +36,7 @@ func TestWorkerNamesItsApplicationWithItsOwnPermissions(t *testing.T) {
 	s.expect(t, developer, promoteBuildCall, `{"name":"desk"}`, 400, "--take or --release")
 	s.expect(t, developer, promoteBuildCall, `{"name":"nobody","take":true}`, 400, "APPLICATION/ID")
 	s.expect(t, developer, registerApplicationCall, `{"name":"shop","steps":["pay"],"prune":true}`, 200, "function report")
-	s.expect(t, developer, promoteBuildCall, `{"name":"desk","take":true}`, 200, "takes the new work of pay, report", "compensations of earlier calls stay in application")
+	s.expect(t, developer, promoteBuildCall, `{"name":"desk","take":true}`, 200, "takes the new work of pay, report", "keep calling those steps in application")
 	s.expect(t, developer, registerApplicationCall, `{"name":"desk","steps":["pay"],"prune":true}`, 200, "trigger report.nightly")
 }
 

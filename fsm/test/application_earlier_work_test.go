@@ -33,9 +33,9 @@ func TestRemoteRetryAndCompensationStayInTheirApplication(t *testing.T) {
 
 		h.lease = w.leaseIn("mail", "h.v1")
 		h.record(throughQueue(declaresUndo("pay__2")))
-		w.complete(w.wantIn("desk", "pay"), `{}`)
+		w.complete(w.wantIn("shop", "pay"), `{}`)
 		h.then(command.ThenFail)
-		w.complete(w.wantIn("desk", "undo"), `{}`)
+		w.complete(w.wantIn("shop", "undo"), `{}`)
 		w.failLease(w.wantIn("shop", "undo"), false)
 		w.tick(60_000)
 		w.complete(w.wantIn("shop", "undo"), `{}`)
@@ -43,15 +43,28 @@ func TestRemoteRetryAndCompensationStayInTheirApplication(t *testing.T) {
 	}
 }
 
-func TestRegisteredCompensationStaysWithTheOwnerAtItsRegistration(t *testing.T) {
-	w, h := callerOfOwners(t)
-	h.record(command.Call{Kind: def.CallCompensation, Ref: "compensate.undo", Name: "undo"})
-	w.must(&command.ChangeApplication{Name: "desk", Take: true})
-	h.then(command.ThenFail)
-	w.wantIn("shop", "undo")
+func TestRegisteredCompensationReachesTheApplicationOfItsCall(t *testing.T) {
+	register := command.Call{Kind: def.CallCompensation, Ref: "compensate.undo", Name: "undo"}
+	for takeAt := range 4 {
+		for _, calls := range [][]command.Call{{register, remoteCall("pay")}, {remoteCall("pay"), register}} {
+			w, h := callerOfOwners(t)
+			for i, action := range []func(){
+				func() { h.record(calls[0]) },
+				func() { h.record(calls[1]) },
+				func() { w.complete(w.wantIn("shop", "pay"), `{}`) },
+				func() { h.then(command.ThenFail) },
+			} {
+				if i == takeAt {
+					w.must(&command.ChangeApplication{Name: "desk", Take: true})
+				}
+				action()
+			}
+			w.wantIn("shop", "undo")
+		}
+	}
 }
 
-func TestRepairOfAJSONTaskStaysInItsApplication(t *testing.T) {
+func TestEachExecutionKeepsTheApplicationThatOwnedItsStep(t *testing.T) {
 	w := twoApplications(t)
 	w.define(`{"name": "order", "version": 1, "tasks": [{"name": "pay", "taskReferenceName": "pay"}]}`)
 	id := w.start("order", `{}`)
@@ -59,8 +72,14 @@ func TestRepairOfAJSONTaskStaysInItsApplication(t *testing.T) {
 	w.must(&command.ChangeApplication{Name: "desk", Take: true})
 	w.must(&command.RetryExecution{Exec: id})
 	w.failLease(w.wantIn("shop", "pay"), true)
-	w.must(&command.RestartExecution{Exec: id})
-	w.wantIn("desk", "pay")
+
+	later := w.start("order", `{}`)
+	w.must(&command.ChangeApplication{Name: "shop", Take: true})
+	if l := w.wantIn("desk", "pay"); l.Task.Exec != later {
+		t.Fatalf("the second owner received %v, want %v", l.Task.Exec, later)
+	}
+	w.start("order", `{}`)
+	w.wantIn("shop", "pay")
 }
 
 func TestEarlierWorkFollowsTheOwnerOnceItsApplicationGivesItUp(t *testing.T) {

@@ -60,22 +60,3 @@ func checkMoveToApplication(s *state.State, c *state.Change) *command.Rejection 
 	}
 	return nil
 }
-
-// ApplicationOfCompensation returns the named application for a compensation that the task source is about to record.
-// That is the application that has run source, or else the present owner of the compensation's step. It returns 0 if the
-// application of e declares the step, because that work moves with e.
-func ApplicationOfCompensation(s *state.State, e *state.Execution, source *state.Task, row *state.RecordedCompensation) command.CallerID {
-	if !s.HasNamedApplications() {
-		return 0
-	}
-	d := s.DeclarersOf(state.CodeName{Name: routedStepOf(s, e, row), Step: true})
-	switch used := source.RareState().Application; {
-	case d.Has(s.ApplicationOf(e)):
-		return 0
-	case d.Has(s.ApplicationName(used)):
-		return used
-	case d.Owner != "":
-		return command.ApplicationCaller(d.Owner)
-	}
-	return 0
-}

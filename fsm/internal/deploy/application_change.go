@@ -40,6 +40,9 @@ func DeclaredBy(s *state.State, app string) (names []state.CodeName) {
 	return names
 }
 
+// maxFormerOwners limits the transfers that State records for one step.
+const maxFormerOwners = 8
+
 // takeNames leaves the names that a promoted build of another application declares.
 func takeNames(s *state.State, app string) {
 	s.Spend(s.Declarers.Len() / state.TasksReadPerUnit)
@@ -54,6 +57,10 @@ func takeNames(s *state.State, app string) {
 		if pinned != "" {
 			s.Owners.Drop(n)
 			dispatch.BeginBuildSweep(s)
+		}
+		if n.Step && d.Owner != "" && d.Owner != app {
+			former := state.FormerOwner{Application: d.Owner, Until: s.Index + s.CurrentOffsets().Counter}
+			d.Former = append(slices.Clone(d.Former[max(0, len(d.Former)-maxFormerOwners+1):]), former)
 		}
 		d.Owner = app
 		storeDeclarers(s, n, d)
@@ -149,7 +156,8 @@ func withoutDeclarer(d state.Declarers, app string) state.Declarers {
 		}
 		return list
 	}
-	return state.Declarers{Owner: d.Owner, Private: without(d.Private), Shared: without(d.Shared)}
+	d.Private, d.Shared = without(d.Private), without(d.Shared)
+	return d
 }
 
 func storeDeclarers(s *state.State, n state.CodeName, d state.Declarers) {

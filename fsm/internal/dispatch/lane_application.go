@@ -48,42 +48,34 @@ func callerOfLane(s *state.State, t *state.Task, q *state.Queue) (caller, applic
 		return caller, 0
 	}
 	e := s.ExecOf(t)
-	switch earlier := applicationOfEarlierWork(s, e, t); {
-	case caller == 0 && runsItself(s, s.ApplicationName(earlier), q):
-		return command.UnnamedCaller, earlier
-	case e.Function == nil:
+	switch {
 	case caller != 0:
 		return caller, e.Function.Application
 	case e.IsFunctionTask(t) && e.Function.Application != 0:
 		return command.UnnamedCaller, e.Function.Application
-	case e.IsCall(t) && q.Owner != 0:
-		if app := s.ApplicationOf(e); runsItself(s, app, q) {
-			return command.UnnamedCaller, command.ApplicationCaller(app)
+	case e.IsFunctionTask(t), q.Owner == 0:
+		return 0, 0
+	}
+	app := s.ApplicationOf(e)
+	if !runsItself(s, app, q) {
+		app = ownerForExecution(s, e, q)
+	}
+	if app == "" {
+		return 0, 0
+	}
+	return command.UnnamedCaller, command.ApplicationCaller(app)
+}
+
+// ownerForExecution returns the named application that runs the step of q for e, or "". An execution keeps the owner that
+// the step had at its start, because the code of another application may know neither its idempotency keys nor its payments.
+func ownerForExecution(s *state.State, e *state.Execution, q *state.Queue) string {
+	d := s.DeclarersOf(state.CodeName{Name: string(q.Name), Step: true})
+	for _, former := range d.Former {
+		if state.IDCounter(e.ID) <= former.Until && runsItself(s, former.Application, q) {
+			return former.Application
 		}
 	}
-	return 0, 0
-}
-
-// applicationOfEarlierWork returns the named application that a retry or a compensation stays in, or 0. Another
-// application's step of the same name may use another provider, which knows neither the idempotency key nor the payment.
-func applicationOfEarlierWork(s *state.State, e *state.Execution, t *state.Task) command.CallerID {
-	if app := t.RareState().Application; app != 0 || !e.IsCompensation(t) {
-		return app
-	}
-	row, _ := s.Compensations.Get(e.CompensationKey(state.RunningCompensation))
-	return row.Application
-}
-
-// recordOwner runs when an offer takes a ready step. If the step reaches a named application because that owns it, or
-// because of earlier work, its retries stay there. The caller must be allowed to change t.
-func recordOwner(s *state.State, e *state.Execution, t *state.Task) {
-	if !s.HasNamedApplications() {
-		return
-	}
-	q, _ := s.Queues.Get(t.Queue)
-	if app := q.LaneCaller(t); app.IsApplication() && (FollowsOwner(s, q, t) || app == applicationOfEarlierWork(s, e, t)) {
-		t.StayInApplication(app)
-	}
+	return d.Owner
 }
 
 // runsItself reports whether an application keeps its calls of the step of q, although the calling worker does not serve

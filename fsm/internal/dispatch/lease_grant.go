@@ -18,8 +18,6 @@ func grant(s *state.State, e *state.Execution, t *state.Task, o command.Offer) {
 	t = s.Tasks.Mut(t)
 	if e.IsFunctionTask(t) {
 		e = recordApplication(s, e, &o)
-	} else {
-		recordOwner(s, e, t)
 	}
 	noteDispatch(s, e, t, &o)
 	leaveReady(s, t, true)

@@ -26,7 +26,6 @@ func RemakeTask(s *state.State, r *state.Run, ref state.NodeRef, n *def.Node, lo
 	SetIdempotencyKey(s, t, as.Key)
 	MarkEditedInput(s, t, as.Edit)
 	t.InheritCompensation(as.Compensation)
-	t.StayInApplication(as.Application)
 	t.SetProgress(as.Progress.Inherited())
 	if as.Keep {
 		t.Input, r.Given = as.Input, t.ID.Serial
@@ -36,8 +35,7 @@ func RemakeTask(s *state.State, r *state.Run, ref state.NodeRef, n *def.Node, lo
 
 // NextAttempt makes the next task of a run continue the work of t.
 func NextAttempt(s *state.State, r *state.Run, t *state.Task) {
-	r.As = &state.Attempt{Retry: t.Retry + 1, RetriedOf: t.ID.Serial, Key: IdempotencyKey(s, t), Compensation: t.RareState().Compensation, Progress: t.Progress(),
-		Application: t.RareState().Application}
+	r.As = &state.Attempt{Retry: t.Retry + 1, RetriedOf: t.ID.Serial, Key: IdempotencyKey(s, t), Compensation: t.RareState().Compensation, Progress: t.Progress()}
 	if t.HasEditedInput() {
 		r.As.Edit = t.Rare.Edit
 		KeepInput(s, r, t, t.Input)

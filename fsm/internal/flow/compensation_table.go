@@ -71,7 +71,6 @@ func recordCompensation(s *state.State, e *state.Execution, t *state.Task) {
 // addCompensation adds the newest row of an execution, and returns its number.
 func addCompensation(s *state.State, e *state.Execution, source *state.Task, row state.RecordedCompensation) uint32 {
 	build.RetainForCompensation(s, e, source, &row)
-	row.Application = build.ApplicationOfCompensation(s, e, source, &row)
 	x := e.MutSaga()
 	x.Last, x.Bytes = x.Last+1, x.Bytes+row.Size()
 	e.Bulky = e.Bulky || row.Size() > state.LargePayload

@@ -134,7 +134,6 @@ func retryTask(s *state.State, r *state.Run, old *state.Task, n *def.Node, tt *d
 		delay = max(delay, dispatch.RequestedDelay(s, r.E, old))
 	}
 	t.InheritCompensation(old.RareState().Compensation)
-	t.StayInApplication(old.RareState().Application)
 	t.TakeCheckpoint(old)
 	dispatch.MarkEditedInput(s, t, old.RareState().Edit)
 	if r.E.Function != nil { // the arguments of a call are no template
@@ -178,8 +177,7 @@ func SuccessorOf(s *state.State, r *state.Run, old *state.Task) (*state.Task, *d
 	old.Retried = true
 	r.E.Function.ClearUnconfirmed(old.Node.Fragment)
 	n := s.NodeOf(r.E, old.Node)
-	r.As = &state.Attempt{Retry: old.Retry + 1, RetriedOf: old.ID.Serial, Key: dispatch.IdempotencyKey(s, old), Keep: true, Input: old.Input,
-		Application: old.RareState().Application}
+	r.As = &state.Attempt{Retry: old.Retry + 1, RetriedOf: old.ID.Serial, Key: dispatch.IdempotencyKey(s, old), Keep: true, Input: old.Input}
 	t := NewTask(s, r, old.Node, n, 0, 0)
 	t.Ref = old.Ref
 	t.TakeCheckpoint(old)
@@ -220,10 +218,9 @@ func RecreateTask(s *state.State, r *state.Run, t *state.Task, retry uint32, inp
 	as := &state.Attempt{
 		Serial: t.ID.Serial, Seq: t.Seq, Retry: retry, RetriedOf: t.RetriedOf, Last: t.Last, Edit: t.RareState().Edit,
 		Rare: dispatch.Supersede(s, t), Key: dispatch.IdempotencyKey(s, t), Compensation: t.RareState().Compensation, Progress: t.Progress(),
-		Application: t.RareState().Application,
 	}
 	if r.E.RunsAgain(t) { // unfinished steps in other branches only continue, so they keep their keys
-		as.Key, as.Compensation, as.Progress, as.Application = dispatch.RerunKey(s, r.E, t, input), 0, state.Progress{}, 0
+		as.Key, as.Compensation, as.Progress = dispatch.RerunKey(s, r.E, t, input), 0, state.Progress{}
 		as.Edit = cmp.Or(NewInputEdit(r.E.Revival.Given), as.Edit)
 	}
 	st := step{node: s.Base(r.E, t.Node), ref: t.Ref, member: t.Member, loop: t.Loop, iteration: t.Iteration}

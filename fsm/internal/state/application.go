@@ -39,6 +39,19 @@ type Declarers struct {
 	Owner string
 	// Private and Shared have no common element. Only a step can be shared.
 	Private, Shared []string
+	// Former lists the named applications from which an operator has taken a step, oldest first.
+	Former []FormerOwner
+}
+
+// FormerOwner is a named application that has owned a step. It keeps that step for the executions that existed then.
+type FormerOwner struct {
+	Application string
+	Until       uint64 // the highest IDCounter of those executions
+}
+
+func (o *FormerOwner) fields(f *store.Codec) {
+	store.Str(f, 1, &o.Application)
+	store.Num(f, 2, &o.Until)
 }
 
 // Has reports whether an application declares the name.
@@ -52,6 +65,7 @@ func declarersFields(f *store.Codec, n *CodeName, d *Declarers) {
 	store.Str(f, 3, &d.Owner)
 	store.Each(f, 4, &d.Private, store.Str)
 	store.Each(f, 5, &d.Shared, store.Str)
+	store.List(f, 6, &d.Former, (*FormerOwner).fields)
 }
 
 // DeclarersOf returns the declarers of a name, or the zero value.
@@ -84,13 +98,6 @@ func (s *State) ApplicationOf(e *Execution) string {
 		return app
 	}
 	return s.DeclarersOf(CodeName{Name: s.PlanOf(e).Name}).Owner
-}
-
-// StayInApplication sets RareState.Application, unless app is 0. The caller must be allowed to change t.
-func (t *Task) StayInApplication(app command.CallerID) {
-	if app != 0 && app != t.RareState().Application {
-		t.ChangeRare(func(r *RareState) { r.Application = app })
-	}
 }
 
 // StepKey identifies a step in the code of one declarer; see command.DeclareSteps.

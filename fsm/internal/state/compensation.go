@@ -25,8 +25,6 @@ type RecordedCompensation struct {
 	Round               RoundOutcome
 	Number              uint32 // the number that it had before it started, or 0; see flow.CompensationNumber
 	Build               string // the build that runs its step, or ""; see build.RetainForCompensation
-	// Application is the named application that runs its step for as long as it declares that step, or 0.
-	Application command.CallerID
 }
 
 // CompensationKey orders the compensations of an execution by the time at which they were recorded.
@@ -48,7 +46,6 @@ func compensationFields(f *store.Codec, k *CompensationKey, c *RecordedCompensat
 	store.Num(f, 26, &c.Round)
 	store.Num(f, 27, &c.Number)
 	store.Str(f, 330, &c.Build)
-	store.Num(f, 341, &c.Application)
 }
 
 // Size returns the bytes of the compensation's step and input.

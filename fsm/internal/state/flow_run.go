@@ -110,8 +110,7 @@ type Attempt struct {
 	Input       Data
 	// Compensation is the number of the recorded compensation that the attempt replaces when it ends.
 	Compensation uint32
-	Progress     Progress         // of the attempt that it continues
-	Application  command.CallerID // as in RareState
+	Progress     Progress // of the attempt that it continues
 }
 
 // ChildArgs holds the arguments with which a task starts or joins a child execution.

@@ -31,15 +31,12 @@ type RareState struct {
 	ForwardOnlyBelow bool
 	progress         *Progress
 	Edit             *InputEdit
-	// Application is the named application that has received this attempt or an earlier one as the owner of its step.
-	Application command.CallerID
 }
 
 // Empty reports whether no field is set.
 func (r *RareState) Empty() bool {
 	return !r.Lost && !r.ForwardOnlyBelow && r.Edit == nil && r.Assigned == nil && r.Superseded == nil && r.Key == KeyOrigin{} && r.Items == nil && r.Limits == "" && r.Spared == Sparing{} &&
-		r.Compensation == 0 && r.Stalls == 0 && r.Returns == 0 && r.Parking == NoParking && !r.ExactTimeout && r.UnblockedAt == 0 && r.progress == nil && r.reservations == nil &&
-		r.Application == 0
+		r.Compensation == 0 && r.Stalls == 0 && r.Returns == 0 && r.Parking == NoParking && !r.ExactTimeout && r.UnblockedAt == 0 && r.progress == nil && r.reservations == nil
 }
 
 // RareState returns a copy of the task's rare state, or the zero value.
@@ -118,15 +115,14 @@ func (x *InputEdit) fields(f *store.Codec) {
 	store.Each(f, 2, &x.Baseline, store.Num)
 }
 
-// returnFields continues the fields of a task with its returned leases, its forward-only mark and its application.
+// returnFields continues the fields of a task with its returned leases and its forward-only mark.
 func (t *Task) returnFields(f *store.Codec) {
-	if t.Rare == nil && (f.Has(147) || f.Has(210) || f.Has(341)) {
+	if t.Rare == nil && (f.Has(147) || f.Has(210)) {
 		t.Rare = &RareState{}
 	}
 	if t.Rare != nil {
 		store.Num(f, 147, &t.Rare.Returns)
 		f.Flag(210, &t.Rare.ForwardOnlyBelow)
-		store.Num(f, 341, &t.Rare.Application)
 	}
 }
 

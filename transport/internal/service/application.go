@@ -222,7 +222,7 @@ func transferWarnings(v fsm.View, app string) (warnings []string) {
 		case owner == "":
 			warnings = append(warnings, fmt.Sprintf("the retries and compensations of earlier remote calls and JSON tasks of those steps also move to %q", app))
 		default:
-			warnings = append(warnings, fmt.Sprintf("the retries and compensations of earlier calls stay in application %q, so keep its workers running until they have finished", owner))
+			warnings = append(warnings, fmt.Sprintf("the executions that exist now keep calling those steps in application %q, so keep its workers running until they have finished", owner))
 		}
 	}
 	if hasFunction {
