@@ -110,3 +110,28 @@ func TestReleasedEarlierWorkOfTheOwnerWaitsForATransfer(t *testing.T) {
 	w.must(&command.ChangeApplication{Name: "desk", Take: true})
 	w.wantIn("desk", "undo")
 }
+
+func TestDescendantsKeepTheApplicationOfAnEarlierExecution(t *testing.T) {
+	for _, kind := range []def.CallKind{def.CallChild, def.CallStart} {
+		w, h := callerOfOwners(t)
+		w.must(&command.ChangeApplication{Name: "desk", Take: true})
+		for range 2 {
+			h.record(callNamed(kind, "h"))
+			l := w.leaseIn("mail", "h.v1")
+			h = protocol2Run{&functionRun{twin: w.twin, id: l.Task.Exec, lease: l}}
+			policyRig(w.entityRig).restart()
+			h.record(remoteCall("undo"))
+			w.wantIn("shop", "undo")
+		}
+	}
+}
+
+func TestFailureWorkflowKeepsTheApplicationOfItsExecution(t *testing.T) {
+	w := twoApplications(t)
+	w.define(`{"name": "refund", "version": 1, "tasks": [{"name": "undo", "taskReferenceName": "undo"}]}`,
+		`{"name": "order", "version": 1, "failureWorkflow": "refund", "tasks": [{"name": "pay", "taskReferenceName": "pay"}]}`)
+	w.start("order", `{}`)
+	w.must(&command.ChangeApplication{Name: "desk", Take: true})
+	w.failLease(w.wantIn("shop", "pay"), true)
+	w.wantIn("shop", "undo")
+}

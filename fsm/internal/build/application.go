@@ -1,6 +1,8 @@
 package build
 
 import (
+	"cmp"
+
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/internal/state"
 )
@@ -15,16 +17,21 @@ func FindApplication(s *state.State, name string) *command.Rejection {
 }
 
 // inheritApplication gives a new function the named application of the execution that starts it, if that declares it.
-// A method runs in the owner of its entity type.
+// A method runs in the owner of its entity type. Any new execution also inherits the former owners of steps, because it
+// may undo a payment of its caller.
 func inheritApplication(s *state.State, c *state.Change) {
-	if !s.HasNamedApplications() || c.E.Function == nil || c.Start.Compiled.Entity != "" || alwaysHasDomain(s, c.E) {
+	if !s.HasNamedApplications() {
 		return
 	}
 	from := c.Start.Caller
 	if from == nil {
-		from, _ = s.Executions.Get(c.E.Parent.Exec)
+		from, _ = s.Executions.Get(cmp.Or(c.E.Parent.Exec, c.E.Linked().Failed))
 	}
 	if from == nil {
+		return
+	}
+	s.Link(c.E, func(l *state.Links) { l.RootCounter = from.RootCounter() })
+	if c.E.Function == nil || c.Start.Compiled.Entity != "" || alwaysHasDomain(s, c.E) {
 		return
 	}
 	if app := s.ApplicationOf(from); s.DeclarersOf(state.CodeName{Name: c.Start.Compiled.Name}).Has(app) {

@@ -71,7 +71,7 @@ func callerOfLane(s *state.State, t *state.Task, q *state.Queue) (caller, applic
 func ownerForExecution(s *state.State, e *state.Execution, q *state.Queue) string {
 	d := s.DeclarersOf(state.CodeName{Name: string(q.Name), Step: true})
 	for _, former := range d.Former {
-		if state.IDCounter(e.ID) <= former.Until && runsItself(s, former.Application, q) {
+		if e.RootCounter() <= former.Until && runsItself(s, former.Application, q) {
 			return former.Application
 		}
 	}

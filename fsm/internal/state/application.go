@@ -46,7 +46,7 @@ type Declarers struct {
 // FormerOwner is a named application that has owned a step. It keeps that step for the executions that existed then.
 type FormerOwner struct {
 	Application string
-	Until       uint64 // the highest IDCounter of those executions
+	Until       uint64 // the highest RootCounter of those executions
 }
 
 func (o *FormerOwner) fields(f *store.Codec) {

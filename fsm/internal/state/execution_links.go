@@ -1,6 +1,8 @@
 package state
 
 import (
+	"cmp"
+
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/store"
 	"github.com/pawlhq/pawl/fsm/types"
@@ -43,6 +45,9 @@ type startLinks struct {
 	Permit       PermitLinks
 	SupersededBy types.ExecID // the newer execution that replaced it before its first step
 	DetachedBy   types.TaskID // the task that started it as a detached execution
+	// RootCounter is the IDCounter of the first execution in the chain that has started this one, or 0. It is set only in a
+	// namespace with named applications.
+	RootCounter uint64
 }
 
 // failureLinks connects a failed execution and its failure workflow.
@@ -113,6 +118,7 @@ func (l *Links) fields(f *store.Codec) {
 	f.Flag(211, &l.ForwardOnlyEarlier)
 	command.TaskIDField(f, 212, &l.DetachedBy)
 	store.Optional(f, 220, &l.Cancel, (*Cancellation).fields)
+	store.Num(f, 340, &l.RootCounter)
 }
 
 // Linked returns a copy of the links of an execution.
@@ -122,6 +128,9 @@ func (e *Execution) Linked() Links {
 	}
 	return *e.Links
 }
+
+// RootCounter returns the IDCounter by which e selects a FormerOwner.
+func (e *Execution) RootCounter() uint64 { return cmp.Or(e.Linked().RootCounter, IDCounter(e.ID)) }
 
 // Link changes the links of an execution that the caller may change.
 func (s *State) Link(e *Execution, change func(*Links)) {
