@@ -133,12 +133,18 @@ func (r *run) prepareRerun(ctx context.Context, op *operation) bool {
 	switch p := r.paymentWithKey(c.Key); {
 	case op.with == "task-input" && !strings.HasSuffix(tasks[j].Name, "_inline"):
 		q.TaskInput = encode(object{"order": c.Order, "item": c.Item, "amount": c.Amount, "nonce": correction})
-	case op.with == "result" && !r.json && p != nil && p.node.Undo == "":
+	case op.with == "result" && !r.json && p != nil && p.node.Undo == "" && !r.lostRace(op.from, c.Ref):
 		q.Result, op.supplied = encode(object{"receipt": p.Receipt}), p
 	default:
 		op.with = ""
 	}
 	return true
+}
+
+// lostRace reports whether the root has stopped waiting for a call of the node with an id. A rerun refuses a result for it.
+func (e *evidence) lostRace(id, ref string) bool {
+	return e.program.inside(id, is("race", "select")) &&
+		!slices.ContainsFunc(e.executions[e.root].Tasks, func(t *apiv1.Task) bool { return t.Ref == ref && t.Entry > 0 })
 }
 
 // noteLateAttempts finds the canceled attempts that may still reach the bank, and that an operation may repeat.

@@ -84,6 +84,16 @@ func TestOnlyAResumedHandlerOfABranchAllowsAnotherRecovery(t *testing.T) {
 	}
 }
 
+func TestOnlyTheLoserOfARaceGetsNoResult(t *testing.T) {
+	e := failedChild()
+	e.program = seq(&node{Op: "race", Body: []*node{seq(&node{Op: "pay", ID: "p1"})}}, &node{Op: "pay", ID: "p2"})
+	e.executions[e.root].Tasks = []*apiv1.Task{{Ref: "loser"}, {Ref: "winner"}, {Ref: "winner", Entry: 1}}
+	got := []bool{e.lostRace("p1", "loser"), e.lostRace("p1", "winner"), e.lostRace("p2", "loser")}
+	if !got[0] || got[1] || got[2] {
+		t.Errorf("got %v for a loser, a retried winner and a call outside a race, want true only for the first", got)
+	}
+}
+
 func TestUnknownOutcomeMustBeListedWithItsKey(t *testing.T) {
 	for key, valid := range map[string]bool{"a": true, "b": false} {
 		e := failedChild()
