@@ -22,7 +22,8 @@ type BuildShare struct {
 	Namespace string `json:"namespace,omitempty"`
 }
 
-// Promotion is a promotion of a build that a restore undoes.
+// Promotion is a promotion of a build that a restore undoes. If Build is the name of an application, that application has
+// taken or released names.
 type Promotion struct {
 	BuildShare
 	Cluster string    `json:"cluster"`
@@ -157,12 +158,23 @@ func appendPromotions(list []Promotion, clusterID string, l cluster.LogEntry) ([
 		return list, err
 	}
 	for i, c := range e.Commands {
-		if p, ok := c.Body.(*fsm.PromoteBuild); ok {
-			list = append(list, Promotion{BuildShare: BuildShare{Build: p.Build, Percent: int(p.Percent)}, namespace: c.Stamp.Namespace,
+		if share, ok := promotedBy(c.Body); ok {
+			list = append(list, Promotion{BuildShare: share, namespace: c.Stamp.Namespace,
 				Cluster: clusterID, Index: l.Index, Time: toTime(e.Time), Unconfirmed: true, position: i})
 		}
 	}
 	return list, nil
+}
+
+// promotedBy returns the subject of a command of "pawl build promote".
+func promotedBy(body fsm.Body) (share BuildShare, ok bool) {
+	switch c := body.(type) {
+	case *fsm.PromoteBuild:
+		return BuildShare{Build: c.Build, Percent: int(c.Percent)}, true
+	case *fsm.ChangeApplication:
+		return BuildShare{Build: c.Name, Percent: 100}, c.Take || len(c.Release) > 0
+	}
+	return BuildShare{}, false
 }
 
 // confirmPromotions replays the log, and omits the promotions that were rejected or changed nothing. A promotion stays

@@ -112,3 +112,18 @@ func TestRecoveryListsThePromotionsThatItOmits(t *testing.T) {
 		wantPromotions(t, r.Omitted, "shop/2=100?")
 	})
 }
+
+func TestRestoreListsTheTransfersOfNamedApplications(t *testing.T) {
+	withHarness(t, 1, func(t *testing.T, h *harness) {
+		for _, app := range []string{"shop", "desk", "idle"} {
+			h.do(&fsm.RegisterApplication{Name: app, Steps: []string{"pay"}})
+		}
+		point := h.saved()
+		h.do(&fsm.ChangeApplication{Name: "desk", Take: true})
+		h.do(&fsm.ChangeApplication{Name: "idle", Delete: true})
+		h.do(&fsm.ChangeApplication{Name: "shop", Release: []string{"pay"}})
+		h.saved()
+		h.stopUploaders()
+		wantPromotions(t, h.promotionsAfter(store.Target{Index: point.Index()}).Undone, "desk=100 shop=100")
+	})
+}

@@ -57,7 +57,11 @@ func warnAboutUndone(w io.Writer, operation string, undone []backup.Promotion, c
 }
 
 func describePromotion(p backup.Promotion, clusterID string) string {
-	text := fmt.Sprintf("the promotion of %s to %d%% at %s, index %d", buildName(p.BuildShare), p.Percent, p.Time.Format(time.RFC3339), p.Index)
+	text := fmt.Sprintf("the promotion of %s to %d%%", buildName(p.BuildShare), p.Percent)
+	if cli.IsApplicationName(p.Build) {
+		text = "the --take or --release of application " + buildName(p.BuildShare)
+	}
+	text += fmt.Sprintf(" at %s, index %d", p.Time.Format(time.RFC3339), p.Index)
 	if p.Cluster != clusterID {
 		text += " of cluster " + p.Cluster
 	}
