@@ -52,3 +52,27 @@ func TestFirstBuildKeepsTheNamesOfItsApplication(t *testing.T) {
 		t.Errorf("got the owners %q and %q, want shop", v.QueueOwner("pay"), v.QueueOwner("report.v1"))
 	}
 }
+
+func TestStepsOfOpenExecutionsMoveOnlyByForce(t *testing.T) {
+	s := serveEnforced(t)
+	admin := s.account("root", access.RoleAdmin)
+	s.expect(t, admin, registerCall, withTriggers(), 200)
+	for _, app := range []string{"billing", "ledger"} {
+		s.expect(t, admin, registerApplicationCall, fmt.Sprintf(`{"name":%q,"steps":["pay","mail"]}`, app), 200)
+	}
+	s.commit(&fsm.StartExecution{Name: "report", Input: []byte(`{}`)})
+	s.expect(t, admin, promoteBuildCall, `{"name":"ledger","take":true}`, 200, "keep calling those steps", "even to refund")
+
+	const refusal = "repeats payments and misdirects refunds"
+	s.expect(t, admin, promoteBuildCall, `{"name":"billing","release":["pay"]}`, 400, refusal, "--release pay --force")
+	s.expect(t, admin, promoteBuildCall, `{"name":"billing","release":["pay"],"dryRun":true}`, 400, refusal)
+	s.expect(t, admin, registerApplicationCall, `{"name":"billing","steps":["mail"],"prune":true}`, 400, refusal)
+	s.expect(t, admin, "POST "+apiv1connect.BuildServiceDeleteProcedure, `{"name":"billing"}`, 400, refusal)
+	s.expect(t, admin, promoteBuildCall, `{"name":"billing","release":["pay"],"force":true}`, 200)
+	s.expect(t, admin, registerApplicationCall, `{"name":"billing","steps":["mail"],"prune":true}`, 200)
+
+	s.expect(t, admin, promoteBuildCall, `{"name":"ledger","release":["mail"]}`, 200, "still owns step")
+	s.commit(&fsm.StartExecution{Name: "report", Input: []byte(`{}`)})
+	s.expect(t, admin, promoteBuildCall, `{"name":"billing","take":true}`, 400, refusal, "--take --force")
+	s.expect(t, admin, promoteBuildCall, `{"name":"billing","take":true,"force":true}`, 200, "tasks of mail also move")
+}

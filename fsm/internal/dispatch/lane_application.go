@@ -2,7 +2,6 @@ package dispatch
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
@@ -57,8 +56,8 @@ func callerOfLane(s *state.State, t *state.Task, q *state.Queue) (caller, applic
 		return 0, 0
 	}
 	app := s.ApplicationOf(e)
-	if !runsItself(s, app, q) {
-		app = ownerForExecution(s, e, q)
+	if d := stepDeclarers(s, q); !d.KeepsOwnCalls(app) {
+		app = d.OwnerFor(e.RootCounter())
 	}
 	if app == "" {
 		return 0, 0
@@ -66,29 +65,15 @@ func callerOfLane(s *state.State, t *state.Task, q *state.Queue) (caller, applic
 	return command.UnnamedCaller, command.ApplicationCaller(app)
 }
 
-// ownerForExecution returns the named application that runs the step of q for e, or "". An execution keeps the owner that
-// the step had at its start, because the code of another application may know neither its idempotency keys nor its payments.
-func ownerForExecution(s *state.State, e *state.Execution, q *state.Queue) string {
-	d := s.DeclarersOf(state.CodeName{Name: string(q.Name), Step: true})
-	for _, former := range d.Former {
-		if e.RootCounter() <= former.Until && runsItself(s, former.Application, q) {
-			return former.Application
-		}
-	}
-	return d.Owner
-}
-
-// runsItself reports whether an application keeps its calls of the step of q, although the calling worker does not serve
-// that step, or shares it.
-func runsItself(s *state.State, app string, q *state.Queue) bool {
-	d := s.DeclarersOf(state.CodeName{Name: string(q.Name), Step: true})
-	return slices.Contains(d.Private, app) || d.Owner != "" && d.Has(app)
+// stepDeclarers returns the declarers of the step of q.
+func stepDeclarers(s *state.State, q *state.Queue) state.Declarers {
+	return s.DeclarersOf(state.CodeName{Name: string(q.Name), Step: true})
 }
 
 // keepsLane reports whether l.Application exists, and still runs the tasks of a lane whose caller is command.UnnamedCaller.
 func keepsLane(s *state.State, q *state.Queue, l *state.Lane) bool {
 	app := s.ApplicationName(l.Application)
-	return app != "" && (l.FunctionQueue == q.ID || runsItself(s, app, q))
+	return app != "" && (l.FunctionQueue == q.ID || stepDeclarers(s, q).KeepsOwnCalls(app))
 }
 
 // FollowsOwner reports whether a ready task would move to a new owner of its queue.

@@ -44,7 +44,7 @@ func (x *Explainer) applicationAdvice(q *state.Queue, t *state.Task) advice.Text
 			return advice.Join(" The task is an own step of its function, so only the caller's program may run it. Serve ", command.Quote(n.Name), " there until the task has finished.")
 		}
 		const sameProvider = "the step's owner can repeat and undo the earlier calls of all executions"
-		return advice.Join(text, state.AdviseOnBuild("promote", app).With("release", n.Name).If(sameProvider), ", but only if ", sameProvider,
+		return advice.Join(text, s.AdviseRelease(app, []string{n.Name}).If(sameProvider), ", but only if ", sameProvider,
 			". With another provider, it would repeat a payment, or refund one that it has not made.")
 	}
 	const unnamed = "its workers no longer have that name"

@@ -3,7 +3,9 @@ package state
 import (
 	"cmp"
 	"slices"
+	"strings"
 
+	"github.com/pawlhq/pawl/fsm/advice"
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/store"
 	"github.com/pawlhq/pawl/fsm/types"
@@ -57,6 +59,23 @@ func (o *FormerOwner) fields(f *store.Codec) {
 // Has reports whether an application declares the name.
 func (d Declarers) Has(app string) bool {
 	return slices.Contains(d.Private, app) || slices.Contains(d.Shared, app)
+}
+
+// KeepsOwnCalls reports whether an application keeps its calls of a step, although the calling worker does not serve
+// that step, or shares it.
+func (d Declarers) KeepsOwnCalls(app string) bool {
+	return slices.Contains(d.Private, app) || d.Owner != "" && d.Has(app)
+}
+
+// OwnerFor returns the named application that runs a step for an execution with this RootCounter, or "". An execution keeps
+// the owner that the step had at its start, because another application may know neither its idempotency keys nor its payments.
+func (d Declarers) OwnerFor(root uint64) string {
+	for _, former := range d.Former {
+		if root <= former.Until && d.KeepsOwnCalls(former.Application) {
+			return former.Application
+		}
+	}
+	return d.Owner
 }
 
 func declarersFields(f *store.Codec, n *CodeName, d *Declarers) {
@@ -116,6 +135,19 @@ type StepRecord struct {
 	LackingAt types.Millis
 	// Registering is the function that has most recently registered the compensation itself.
 	Registering string
+}
+
+// AdviseRelease returns the command that moves steps of a named application to their owner, also for open executions. It adds
+// the compensations of the steps, because a call must not move without the step that undoes it.
+func (s *State) AdviseRelease(app string, steps []string) advice.Command {
+	names := slices.Clone(steps)
+	for _, step := range steps {
+		if r, _ := s.StepRecords.Get(StepKey{Step: step, Declarer: app}); s.DeclarersOf(CodeName{Name: r.Compensation, Step: true}).Has(app) {
+			names = append(names, r.Compensation)
+		}
+	}
+	slices.Sort(names)
+	return AdviseOnBuild("promote", app).With("release", strings.Join(slices.Compact(names), ",")).WithSwitch("force")
 }
 
 func stepRecordFields(f *store.Codec, k *StepKey, r *StepRecord) {

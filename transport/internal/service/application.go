@@ -29,6 +29,11 @@ func (b *builds) RegisterApplication(ctx context.Context, req *apiv1.RegisterApp
 	}
 	workers := findQueueWorkers(ctx, b.node)
 	c.Connected = connectedPrograms(workers, c)
+	if c.Prune {
+		if rej := before.CheckStepMoves(c.Name, c); rej != nil {
+			return nil, wire.ChangeError(rej)
+		}
+	}
 	out, err := b.node.DryRun(ctx, c)
 	if err == nil && !out.Result.Repeated {
 		out, err = b.node.Change(ctx, "", c)
@@ -160,10 +165,19 @@ func (b *builds) changeOwners(ctx context.Context, req *apiv1.PromoteBuildReques
 	if req.Percent != nil && *req.Percent != fullShare {
 		return nil, wire.ChangeError(wire.BadField("percent", "needs a build with an id, because a named application has no canary"))
 	}
+	c := &fsm.ChangeApplication{Name: req.Name, Take: req.Take, Release: req.Release}
+	if err := gate.ValidateBody(c); err != nil {
+		return nil, wire.ChangeError(err)
+	}
+	if !req.Force {
+		if rej := before.CheckStepMoves(req.Name, c); rej != nil {
+			return nil, wire.ChangeError(rej)
+		}
+	}
 	if err := b.keepAdoptedExecutions(ctx, req, before, before.DeclaredBy(req.Name)); err != nil {
 		return nil, err
 	}
-	out, err := b.change(ctx, req.RequestId, req.DryRun, &fsm.ChangeApplication{Name: req.Name, Take: req.Take, Release: req.Release})
+	out, err := b.change(ctx, req.RequestId, req.DryRun, c)
 	if err != nil {
 		return nil, err
 	}
@@ -200,7 +214,8 @@ func (b *builds) keepAdoptedExecutions(ctx context.Context, req *apiv1.PromoteBu
 
 // transferWarnings says which names a transfer takes from whom, and which ones stay with a promoted build.
 func transferWarnings(v fsm.View, app string) (warnings []string) {
-	byOwner, hasStep, hasFunction := map[string][]string{}, map[string]bool{}, false
+	byOwner, hasFunction := map[string][]string{}, false
+	kept, moved := map[string][]string{}, map[string][]string{} // the steps that an owner keeps or loses for earlier executions
 	var ofUnnamed []string
 	for _, n := range v.DeclaredBy(app) {
 		switch d, _ := v.Declarers(n); {
@@ -209,20 +224,25 @@ func transferWarnings(v fsm.View, app string) (warnings []string) {
 			warnings = append(warnings, fmt.Sprintf("%s %q stays with application %q, because a promoted build declares it; first promote a build that lacks it", n.Kind(), n.Name, d.Owner))
 		default:
 			byOwner[d.Owner], hasFunction = append(byOwner[d.Owner], n.Name), hasFunction || !n.Step
-			hasStep[d.Owner] = hasStep[d.Owner] || n.Step
-			if !n.Step && d.Owner == "" {
+			switch {
+			case n.Step && d.Has(d.Owner):
+				kept[d.Owner] = append(kept[d.Owner], n.Name)
+			case n.Step:
+				moved[d.Owner] = append(moved[d.Owner], n.Name)
+			case d.Owner == "":
 				ofUnnamed = append(ofUnnamed, n.Name)
 			}
 		}
 	}
 	for _, owner := range slices.Sorted(maps.Keys(byOwner)) {
 		warnings = append(warnings, fmt.Sprintf("application %q takes the new work of %s from %s", app, listNames(byOwner[owner]), worker.DescribeOwner(owner)))
-		switch {
-		case !hasStep[owner]:
-		case owner == "":
-			warnings = append(warnings, fmt.Sprintf("the retries and compensations of earlier remote calls and JSON tasks of those steps also move to %q", app))
-		default:
-			warnings = append(warnings, fmt.Sprintf("the executions that exist now keep calling those steps in application %q, so keep its workers running until they have finished", owner))
+		if steps := moved[owner]; len(steps) > 0 {
+			warnings = append(warnings, fmt.Sprintf("the retries and compensations of earlier remote calls and JSON tasks of %s also move to %q", listNames(steps), app))
+		}
+		if len(kept[owner]) > 0 {
+			warnings = append(warnings, fmt.Sprintf("the executions that exist now keep calling those steps in application %q, so keep its workers running until they have finished; "+
+				"`pawl build delete %[1]s --dry-run` names one that is open", owner),
+				fmt.Sprintf("a later execution calls %q even to refund a payment that an earlier execution, a shared child or an entity has made in %q", app, owner))
 		}
 	}
 	if hasFunction {
@@ -238,8 +258,8 @@ func transferWarnings(v fsm.View, app string) (warnings []string) {
 func releaseWarnings(before, after fsm.View, app string) (warnings []string) {
 	for _, n := range before.DeclaredBy(app) {
 		if d, _ := after.Declarers(n); d.Owner == app && !d.Has(app) {
-			warnings = append(warnings, fmt.Sprintf("the outside calls of %s %q wait until another application takes it, as with `pawl build promote %s --take`",
-				n.Kind(), n.Name, slices.Concat(d.Private, d.Shared)[0]))
+			warnings = append(warnings, fmt.Sprintf("application %q still owns %s %q, so its outside calls wait once no worker of that application serves it; to transfer it, run `pawl build promote %s --take`",
+				app, n.Kind(), n.Name, slices.Concat(d.Private, d.Shared)[0]))
 		}
 	}
 	if removed := removedBy(before, after, app); len(removed) > 0 {
@@ -257,13 +277,17 @@ func (b *builds) deleteApplication(ctx context.Context, req *apiv1.DeleteBuildRe
 	if rej := v.FindApplication(req.Name); rej != nil {
 		return nil, wire.ChangeError(rej)
 	}
+	c := &fsm.ChangeApplication{Name: req.Name, Delete: true}
+	if rej := v.CheckStepMoves(req.Name, c); rej != nil {
+		return nil, wire.ChangeError(rej)
+	}
 	if names := wireApplication(v, req.Name, findQueueWorkers(ctx, b.node)).Workers; len(names) > 0 {
 		return nil, wire.ChangeError(&fsm.Rejection{Code: fsm.Conflict, Message: fmt.Sprintf("application %q has workers, such as %q; stop them first", req.Name, names[0])})
 	}
 	if rej := v.CheckApplicationDeletion(req.Name); rej != nil {
 		return nil, wire.ChangeError(rej)
 	}
-	out, err := b.change(ctx, req.RequestId, req.DryRun, &fsm.ChangeApplication{Name: req.Name, Delete: true})
+	out, err := b.change(ctx, req.RequestId, req.DryRun, c)
 	if err != nil {
 		return nil, err
 	}

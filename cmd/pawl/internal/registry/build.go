@@ -143,10 +143,10 @@ or parked than on the current build. Use --dry-run to check that first.`,
 		},
 	}
 	c.Flags().Int32Var(req.Percent, "percent", 100, "percentage of new executions; 0 ends the build's canary")
-	c.Flags().BoolVar(&req.Force, "force", false, "promote the build even if it lacks workers, has a failing endpoint or removes a name that is in use; that work then waits")
+	c.Flags().BoolVar(&req.Force, "force", false, "promote the build even if it lacks workers, has a failing endpoint or removes a name that is in use, whose work then waits; for a named application, also move the steps of open executions")
 	c.Flags().BoolVar(&req.SkipWorkerCheck, "skip-worker-check", false, "promote the build even if it lacks workers or has a failing endpoint, but still check for removed names; use it if the workers scale to zero")
 	c.Flags().BoolVar(&req.Take, "take", false, "take over the function and step names that another application or program serves")
-	c.Flags().StringSliceVar(&req.Release, "release", nil, "give these steps or functions back to their former owner, for example after a rollback; a named application stops declaring them")
+	c.Flags().StringSliceVar(&req.Release, "release", nil, "give these steps or functions back to their former owner, for example after a rollback; a named application only stops declaring them")
 	return cli.WithDryRun(c)
 }
 
@@ -235,7 +235,7 @@ executions, for example after a rollback.`,
 			if !cmd.Flag("timeout").Changed && os.Getenv("PAWL_TIMEOUT") == "" {
 				g.Timeout = defaultBuildWait
 			}
-			const reason = "its new workers continue its open work, and there is nothing to wait for"
+			const reason = `its new workers continue its open work ("pawl build delete --dry-run" shows whether executions still need it)`
 			return callPinnedBuild(g, cmd, args[0], reason, func(ctx context.Context, c *pawl.Client) error { return waitForBuild(ctx, g, cmd, c, args[0]) })
 		},
 	}

@@ -1,0 +1,108 @@
+package view
+
+import (
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/pawlhq/pawl/fsm/command"
+	"github.com/pawlhq/pawl/fsm/internal/state"
+	"github.com/pawlhq/pawl/fsm/types"
+)
+
+// CheckStepMoves refuses a change of the named application app if an open execution would then call a step in another
+// named application. That one may use a provider that knows neither the execution's idempotency keys nor its payments.
+// It returns nil if the change itself would be rejected.
+func (v View) CheckStepMoves(app string, change command.Body) *command.Rejection {
+	s, trial := StateOf(v), v.Shelf()
+	if TryCommand(trial, change).Rejection != nil {
+		return nil
+	}
+	var changes []stepChange
+	var limits []uint64
+	for _, n := range v.DeclaredBy(app) {
+		c := stepChange{n.Name, s.DeclarersOf(n), StateOf(trial.view).DeclarersOf(n)}
+		if own := c.limits(); slices.ContainsFunc(own, c.moves) {
+			changes, limits = append(changes, c), append(limits, own...)
+		}
+	}
+	if len(changes) == 0 {
+		return nil
+	}
+	slices.Sort(limits)
+	// Executions of one application have the same owners unless a transfer lies between their starts.
+	type cohort struct {
+		app      string
+		transfer int
+	}
+	checked := map[cohort]bool{}
+	for e := range openExecutions(s) {
+		transfer, _ := slices.BinarySearch(limits, e.RootCounter())
+		if k := (cohort{s.ApplicationOf(e), transfer}); !checked[k] {
+			if rej := refuseStepMoves(s, app, change, e, changes); rej != nil {
+				return rej
+			}
+			checked[k] = true
+		}
+	}
+	return nil
+}
+
+// stepChange holds the declarers of a step before and after a command.
+type stepChange struct {
+	step          string
+	before, after state.Declarers
+}
+
+// limits returns the highest root counter of each group of executions that a transfer of the step has left behind.
+func (c stepChange) limits() (limits []uint64) {
+	for _, former := range slices.Concat(c.before.Former, c.after.Former) {
+		limits = append(limits, former.Until)
+	}
+	return limits
+}
+
+// moves reports whether the calls of an execution with this root counter go from one named application to another.
+func (c stepChange) moves(root uint64) bool {
+	from, to := c.before.OwnerFor(root), c.after.OwnerFor(root)
+	return from != "" && to != "" && from != to
+}
+
+// refuseStepMoves returns the refusal for one execution, or nil if none of its steps would move.
+func refuseStepMoves(s *state.State, app string, change command.Body, e *state.Execution, changes []stepChange) *command.Rejection {
+	var steps []string
+	var from, to string
+	for _, c := range changes {
+		if root := e.RootCounter(); c.moves(root) && !c.before.KeepsOwnCalls(s.ApplicationOf(e)) {
+			steps, from, to = append(steps, c.step), c.before.OwnerFor(root), c.after.OwnerFor(root)
+		}
+	}
+	if len(steps) == 0 {
+		return nil
+	}
+	const sameProvider = "the other application can repeat and undo their earlier calls"
+	force := s.AdviseRelease(app, steps)
+	if c, ok := change.(*command.ChangeApplication); ok && c.Take {
+		force = state.AdviseOnBuild("promote", app).WithSwitch("take").WithSwitch("force")
+	}
+	return command.Reject(command.Conflict, "open executions, such as ", e.ID.String(), ", would call ", strings.Join(steps, ", "), " in application ", command.Quote(to),
+		" instead of ", command.Quote(from), "; with another provider, that repeats payments and misdirects refunds; let those executions finish on the workers of ",
+		command.Quote(from), ", and restart one of them if you have already released a step").
+		Advise("; only if ", sameProvider, ", run ", force.If(sameProvider))
+}
+
+// openExecutions returns the running and the paused executions of a namespace.
+func openExecutions(s *state.State) iter.Seq[*state.Execution] {
+	return func(yield func(*state.Execution) bool) {
+		for _, status := range []types.Status{types.Running, types.Paused} {
+			for k := range s.ByStatus.From(state.StatusKey{Status: status}) {
+				if k.Status != status {
+					break
+				}
+				if e, ok := s.Find(k.Exec); ok && !yield(e) {
+					return
+				}
+			}
+		}
+	}
+}

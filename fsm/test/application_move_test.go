@@ -1,0 +1,89 @@
+package fsm_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/pawlhq/pawl/fsm/command"
+	"github.com/pawlhq/pawl/fsm/internal/view"
+)
+
+func take(app string) *command.ChangeApplication {
+	return &command.ChangeApplication{Name: app, Take: true}
+}
+
+// wantStepMoves checks the refusal of a change. Without parts, it expects none.
+func (w buildRig) wantStepMoves(app string, change command.Body, parts ...string) {
+	w.t.Helper()
+	rej := view.Snapshot(w.a).CheckStepMoves(app, change)
+	if (rej != nil) != (len(parts) > 0) {
+		w.t.Fatalf("got the refusal %v, want one with %q", rej, parts)
+	}
+	for _, part := range parts {
+		if !strings.Contains(rej.Message, part) {
+			w.t.Errorf("got %q, want it to contain %q", rej.Message, part)
+		}
+	}
+}
+
+func TestFormerOwnerKeepsItsStepsWhileEarlierExecutionsAreOpen(t *testing.T) {
+	pruned := applicationWith("shop", "f.v1", "lib.v1")
+	pruned.Prune = true
+	for name, giveUp := range map[string]command.Body{
+		"release": &command.ChangeApplication{Name: "shop", Release: []string{"pay"}},
+		"delete":  &command.ChangeApplication{Name: "shop", Delete: true},
+		"prune":   pruned,
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, h := callerOfOwners(t)
+			w.must(&command.DeclareSteps{Declarer: "shop", Steps: []command.StepFacts{{Name: "pay", Compensation: "undo"}}})
+			w.wantStepMoves("desk", take("desk"))
+			w.must(take("desk"))
+			w.wantStepMoves("shop", giveUp, h.id.String(), `in application "desk" instead of "shop"`, "pawl build promote shop --release pay,undo --force")
+
+			h.record(remoteCall("pay"))
+			w.wantAdvice(h.id, "pawl build promote shop --release pay,undo --force")
+			w.complete(w.wantIn("shop", "pay"), `{}`)
+			h.then(command.ThenReturn)
+			w.start("h", `{}`)
+			w.wantStepMoves("shop", giveUp)
+		})
+	}
+}
+
+func TestPausedExecutionKeepsTheFormerOwnerOfAStep(t *testing.T) {
+	w, h := callerOfOwners(t)
+	w.must(&command.PauseExecution{Exec: h.id})
+	w.must(take("desk"))
+	w.wantStepMoves("shop", &command.ChangeApplication{Name: "shop", Delete: true}, h.id.String())
+}
+
+func TestStepsOfAnExecutionsOwnApplicationDoNotMove(t *testing.T) {
+	w := twoApplications(t)
+	w.start("g", `{}`)
+	w.must(take("desk"))
+	w.wantStepMoves("shop", &command.ChangeApplication{Name: "shop", Release: []string{"pay", "undo"}})
+}
+
+func TestTakeFromAnOwnerThatHasReleasedAStepIsRefused(t *testing.T) {
+	w, h := callerOfOwners(t)
+	release := &command.ChangeApplication{Name: "shop", Release: []string{"pay", "undo"}}
+	w.wantStepMoves("shop", release)
+	w.must(release)
+	w.wantStepMoves("desk", take("desk"), h.id.String(), "pay, undo", "pawl build promote desk --take --force")
+	w.name("shop", "f.v1", "lib.v1", "pay", "undo")
+	w.wantStepMoves("desk", take("desk"))
+}
+
+func TestTakeThatWouldForgetTheOwnerOfAnOpenExecutionIsRefused(t *testing.T) {
+	w, h := callerOfOwners(t)
+	for range 4 {
+		for _, app := range []string{"desk", "shop"} {
+			w.wantStepMoves(app, take(app))
+			w.must(take(app))
+		}
+	}
+	w.wantStepMoves("desk", take("desk"), h.id.String(), `instead of "shop"`)
+	h.then(command.ThenReturn)
+	w.wantStepMoves("desk", take("desk"))
+}
