@@ -46,6 +46,20 @@ func isInOtherApplication(s *state.State, e *state.Execution, app string) bool {
 	return own != "" && own != app
 }
 
+// isOtherApplicationsStep reports whether a named application runs the tasks of e in the plain queue of a step, although
+// the builds of another application own that step. A drain of those builds must not move such work.
+func isOtherApplicationsStep(s *state.State, e *state.Execution, step string) bool {
+	n := state.CodeName{Name: step, Step: true}
+	named, pinned := s.DeclarersOf(n).OwnerFor(e.RootCounter()), s.OwnerOf(n)
+	return named != "" && pinned != "" && named != pinned
+}
+
+// staysWithFormerOwner reports whether e also makes new calls of such a step there, because it predates a named --take.
+func staysWithFormerOwner(s *state.State, e *state.Execution, step string) bool {
+	d := s.DeclarersOf(state.CodeName{Name: step, Step: true})
+	return d.OwnerFor(e.RootCounter()) != d.Owner && isOtherApplicationsStep(s, e, step)
+}
+
 // checkMoveToApplication is CheckMove for a named application.
 func checkMoveToApplication(s *state.State, c *state.Change) *command.Rejection {
 	e, name := c.E, s.PlanOf(c.E).Name

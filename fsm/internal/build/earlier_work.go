@@ -84,7 +84,7 @@ func OfRemoteRetry(s *state.State, e *state.Execution, t *state.Task) (used, cur
 		return "", ""
 	}
 	a, _ := s.Applications.Get(app)
-	if !declaresStep(s, a.Current, step) || command.IsNoBuild(used) && OtherProgramHas(s, app, step) {
+	if !declaresStep(s, a.Current, step) || command.IsNoBuild(used) && (OtherProgramHas(s, app, step) || isOtherApplicationsStep(s, e, step)) {
 		return used, used
 	}
 	return used, a.Current
@@ -179,7 +179,7 @@ func MoveEarlierWork(s *state.State, e *state.Execution, target string, drains b
 	}
 	app := ApplicationOf(target)
 	stays := func(used, step string) bool {
-		isOtherProgram := drains && used == NoBuildOf(app) && OtherProgramHas(s, app, step)
+		isOtherProgram := drains && used == NoBuildOf(app) && (OtherProgramHas(s, app, step) || isOtherApplicationsStep(s, e, step))
 		if isOtherProgram {
 			RetainBuild(s, e, used)
 		}
@@ -191,16 +191,25 @@ func MoveEarlierWork(s *state.State, e *state.Execution, target string, drains b
 			break
 		}
 		used, step := row.Build, routedStepOf(s, e, &row)
-		if command.IsNoBuild(used) {
+		// A row without a build would follow the retained builds, so it needs one in order to stay.
+		lacksBuild := used == "" && drains && isOtherApplicationsStep(s, e, step)
+		if command.IsNoBuild(used) || lacksBuild {
 			used = plainBuildOf(s, step)
 		}
-		if row.Build != "" && !stays(used, step) {
-			moved = append(moved, state.CompensationRow{Key: k, RecordedCompensation: row})
+		switch {
+		case used == "":
+			continue
+		case !stays(used, step):
+			row.Build = target
+		case lacksBuild:
+			row.Build = used
+		default:
+			continue
 		}
+		moved = append(moved, state.CompensationRow{Key: k, RecordedCompensation: row})
 	}
 	s.Spend(len(moved) / state.TasksReadPerUnit)
 	for _, row := range moved {
-		row.Build = target
 		s.Compensations.Put(row.Key, row.RecordedCompensation)
 	}
 	for _, id := range open {

@@ -77,6 +77,8 @@ func buildOfStep(s *state.State, e *state.Execution, name string) string {
 		return used
 	case !owned:
 		return ""
+	case staysWithFormerOwner(s, e, name):
+		return plainBuildOf(s, name)
 	}
 	return buildOfOwner(s, n, o)
 }
