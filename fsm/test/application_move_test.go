@@ -39,7 +39,7 @@ func TestFormerOwnerKeepsItsStepsWhileEarlierExecutionsAreOpen(t *testing.T) {
 			w.must(&command.DeclareSteps{Declarer: "shop", Steps: []command.StepFacts{{Name: "pay", Compensation: "undo"}}})
 			w.wantStepMoves("desk", take("desk"))
 			w.must(take("desk"))
-			w.wantStepMoves("shop", giveUp, h.id.String(), `in application "desk" instead of "shop"`, "pawl build promote shop --release pay,undo --force")
+			w.wantStepMoves("shop", giveUp, h.id.String(), `in application "desk" instead of application "shop"`, "pawl build promote shop --release pay,undo --force")
 
 			h.record(remoteCall("pay"))
 			w.wantAdvice(h.id, "pawl build promote shop --release pay,undo --force")
@@ -83,7 +83,48 @@ func TestTakeThatWouldForgetTheOwnerOfAnOpenExecutionIsRefused(t *testing.T) {
 			w.must(take(app))
 		}
 	}
-	w.wantStepMoves("desk", take("desk"), h.id.String(), `instead of "shop"`)
+	w.wantStepMoves("desk", take("desk"), h.id.String(), `instead of application "shop"`)
 	h.then(command.ThenReturn)
 	w.wantStepMoves("desk", take("desk"))
+}
+
+func TestTakeAfterTheDeletionOfTheOwnerIsRefused(t *testing.T) {
+	w, h := callerOfOwners(t)
+	w.must(&command.ChangeApplication{Name: "shop", Delete: true})
+	w.wantStepMoves("desk", take("desk"), h.id.String(), "instead of the workers without a name", "pawl build promote desk --take --force")
+	h.then(command.ThenReturn)
+	w.wantStepMoves("desk", take("desk"))
+}
+
+func TestBuildOfTheNewOwnerLeavesEarlierWorkInItsApplication(t *testing.T) {
+	for _, namedTake := range []bool{false, true} {
+		w, h := callerOfOwners(t)
+		h.record(throughQueue(declaresUndo("pay")))
+		w.complete(w.wantIn("shop", "pay"), `{}`)
+		h.record(throughQueue(declaresUndo("pay__2")))
+		w.failLease(w.wantIn("shop", "pay"), false)
+		h.then(command.ThenSuspend)
+		if namedTake {
+			w.must(take("desk"))
+		}
+		w.must(buildWith("desk/1", "pay", "undo"))
+		w.must(&command.PromoteBuild{Build: "desk/1", Percent: 100, Take: !namedTake})
+		w.tick(1)
+		check := view.Snapshot(w.a).CheckDrain(h.id, "desk/1")
+		if check.Rejection != nil {
+			t.Fatal(check.Rejection)
+		}
+		w.must(&command.UpgradeExecution{Exec: h.id, Build: "desk/1", Drain: true, Confirmation: command.Confirmation{Confirm: check.Digest}})
+
+		w.tick(60_000)
+		w.complete(w.wantIn("shop", "pay"), `{}`)
+		h.lease = w.leaseIn("mail", "h.v1")
+		if namedTake {
+			h.record(remoteCall("undo"))
+			w.complete(w.wantIn("shop", "undo"), `{}`)
+		}
+		h.then(command.ThenFail)
+		w.complete(w.wantIn("shop", "undo"), `{}`)
+		w.complete(w.wantIn("shop", "undo"), `{}`)
+	}
 }

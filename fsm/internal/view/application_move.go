@@ -2,6 +2,7 @@ package view
 
 import (
 	"iter"
+	"math"
 	"slices"
 	"strings"
 
@@ -11,18 +12,20 @@ import (
 )
 
 // CheckStepMoves refuses a change of the named application app if an open execution would then call a step in another
-// named application. That one may use a provider that knows neither the execution's idempotency keys nor its payments.
+// application. That one may use a provider that knows neither the execution's idempotency keys nor its payments.
 // It returns nil if the change itself would be rejected.
 func (v View) CheckStepMoves(app string, change command.Body) *command.Rejection {
 	s, trial := StateOf(v), v.Shelf()
 	if TryCommand(trial, change).Rejection != nil {
 		return nil
 	}
+	operation, _ := change.(*command.ChangeApplication)
+	takes := operation != nil && operation.Take
 	var changes []stepChange
 	var limits []uint64
 	for _, n := range v.DeclaredBy(app) {
-		c := stepChange{n.Name, s.DeclarersOf(n), StateOf(trial.view).DeclarersOf(n)}
-		if own := c.limits(); slices.ContainsFunc(own, c.moves) {
+		c := stepChange{n.Name, s.DeclarersOf(n), StateOf(trial.view).DeclarersOf(n), takes}
+		if own := c.limits(); n.Step && slices.ContainsFunc(own, c.moves) {
 			changes, limits = append(changes, c), append(limits, own...)
 		}
 	}
@@ -39,7 +42,7 @@ func (v View) CheckStepMoves(app string, change command.Body) *command.Rejection
 	for e := range openExecutions(s) {
 		transfer, _ := slices.BinarySearch(limits, e.RootCounter())
 		if k := (cohort{s.ApplicationOf(e), transfer}); !checked[k] {
-			if rej := refuseStepMoves(s, app, change, e, changes); rej != nil {
+			if rej := refuseStepMoves(s, app, e, changes); rej != nil {
 				return rej
 			}
 			checked[k] = true
@@ -52,24 +55,27 @@ func (v View) CheckStepMoves(app string, change command.Body) *command.Rejection
 type stepChange struct {
 	step          string
 	before, after state.Declarers
+	takes         bool // the command is a --take
 }
 
-// limits returns the highest root counter of each group of executions that a transfer of the step has left behind.
-func (c stepChange) limits() (limits []uint64) {
+// limits returns the highest root counter of each group of executions that have the same owner for the step.
+func (c stepChange) limits() []uint64 {
+	limits := []uint64{math.MaxUint64}
 	for _, former := range slices.Concat(c.before.Former, c.after.Former) {
 		limits = append(limits, former.Until)
 	}
 	return limits
 }
 
-// moves reports whether the calls of an execution with this root counter go from one named application to another.
+// moves reports whether the calls of an execution with this root counter go to another named application. A registration may
+// adopt the calls of an unnamed program, because that is how a program gets its name.
 func (c stepChange) moves(root uint64) bool {
 	from, to := c.before.OwnerFor(root), c.after.OwnerFor(root)
-	return from != "" && to != "" && from != to
+	return to != "" && from != to && (from != "" || c.takes)
 }
 
 // refuseStepMoves returns the refusal for one execution, or nil if none of its steps would move.
-func refuseStepMoves(s *state.State, app string, change command.Body, e *state.Execution, changes []stepChange) *command.Rejection {
+func refuseStepMoves(s *state.State, app string, e *state.Execution, changes []stepChange) *command.Rejection {
 	var steps []string
 	var from, to string
 	for _, c := range changes {
@@ -81,13 +87,18 @@ func refuseStepMoves(s *state.State, app string, change command.Body, e *state.E
 		return nil
 	}
 	const sameProvider = "the other application can repeat and undo their earlier calls"
-	force := s.AdviseRelease(app, steps)
-	if c, ok := change.(*command.ChangeApplication); ok && c.Take {
+	force, source, restart := s.AdviseRelease(app, steps), command.Join("application ", command.Quote(from)), ""
+	if changes[0].takes {
 		force = state.AdviseOnBuild("promote", app).WithSwitch("take").WithSwitch("force")
 	}
+	switch {
+	case from == "":
+		source, restart = "the workers without a name", ", or, if you have deleted the application that made their calls, start it again and transfer the steps to it"
+	case !s.DeclarersOf(state.CodeName{Name: steps[0], Step: true}).Has(from):
+		restart = command.Join(", or restart a worker of ", command.Quote(from), " so that it declares those steps again")
+	}
 	return command.Reject(command.Conflict, "open executions, such as ", e.ID.String(), ", would call ", strings.Join(steps, ", "), " in application ", command.Quote(to),
-		" instead of ", command.Quote(from), "; with another provider, that repeats payments and misdirects refunds; let those executions finish on the workers of ",
-		command.Quote(from), ", and restart one of them if you have already released a step").
+		" instead of ", source, "; with another provider, that repeats payments and misdirects refunds; first let those executions finish", restart).
 		Advise("; only if ", sameProvider, ", run ", force.If(sameProvider))
 }
 

@@ -73,7 +73,7 @@ func namesText(names []*apiv1.DeclaredName) string {
 // printOwnerChange prints the result of "pawl build promote" for a named application.
 func printOwnerChange(g *cli.Globals, cmd *cobra.Command, req *apiv1.PromoteBuildRequest, res *apiv1.PromoteBuildResponse) error {
 	application := "application " + req.Name + cli.InNamespace(g.Namespace())
-	const allNames = "all names that it declares, except its shared steps"
+	const allNames = "all names that it declares, except its shared steps and those of other promoted builds"
 	planned, done := "make "+application+" the owner of "+allNames, application+" now owns "+allNames
 	if len(req.Release) > 0 { // The cluster accepts either take or release.
 		names := cli.InLine(strings.Join(req.Release, ", "))

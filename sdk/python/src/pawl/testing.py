@@ -547,7 +547,7 @@ class Sandbox:
             ).send_with(self.client)
             takes_over = not options.domain and not self._own_queues.isdisjoint([*program.steps, *program.functions])
             if options.application and takes_over:  # The cluster treats the sandbox's worker as another program.
-                self.client.call(PromoteBuildRequest(name=options.application, take=True))
+                self.client.call(PromoteBuildRequest(name=options.application, take=True, force=True))
             program.registration = Registration(())
             service = worker._launch(program, channel)
             if worker is not self._worker:
