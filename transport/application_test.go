@@ -61,6 +61,8 @@ func TestStepsOfOpenExecutionsMoveOnlyByForce(t *testing.T) {
 		s.expect(t, admin, registerApplicationCall, fmt.Sprintf(`{"name":%q,"steps":["pay","mail"]}`, app), 200)
 	}
 	s.commit(&fsm.StartExecution{Name: "report", Input: []byte(`{}`)})
+	s.expect(t, admin, registerBuildCall, buildWith("cards/a", "pay"), 200)
+	s.expect(t, admin, promoteBuildCall, `{"name":"cards/a","take":true,"skipWorkerCheck":true}`, 400, "PAWL_BUILD=cards", "cards/a --take --force")
 	s.expect(t, admin, promoteBuildCall, `{"name":"ledger","take":true}`, 200, "keep calling those steps", "even to refund")
 
 	const refusal = "repeats payments and misdirects refunds"

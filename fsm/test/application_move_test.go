@@ -128,3 +128,35 @@ func TestBuildOfTheNewOwnerLeavesEarlierWorkInItsApplication(t *testing.T) {
 		w.complete(w.wantIn("shop", "undo"), `{}`)
 	}
 }
+
+func TestBuildTakesTheStepsOfANamedApplicationThroughItsOwnName(t *testing.T) {
+	for _, hasBuild := range []bool{false, true} {
+		w, h := callerOfOwners(t)
+		if hasBuild {
+			w.deploy("desk/0", "g.v1")
+		}
+		w.must(buildWith("desk/1", "g.v1", "pay", "undo"))
+		promote := &command.PromoteBuild{Build: "desk/1", Percent: 100, Take: true}
+		w.wantStepMoves("desk", promote, h.id.String(), "pawl build promote desk --take", "pawl build promote desk/1 --take --force")
+
+		w.must(take("desk"))
+		w.wantStepMoves("desk", promote)
+		w.must(promote)
+		h.record(remoteCall("undo"))
+		w.wantIn("shop", "undo")
+		w.wantStepMoves("shop", &command.ChangeApplication{Name: "shop", Delete: true}, h.id.String())
+	}
+}
+
+func TestBuildStillTakesTheStepsOfUnnamedWorkersAndOtherBuilds(t *testing.T) {
+	w := newBuildRig(t)
+	w.name("", "f.v1")
+	w.name("", "pay")
+	w.start("f", `{}`)
+	for _, app := range []string{"shop", "desk"} {
+		w.must(buildWith(app+"/1", "pay"))
+		promote := &command.PromoteBuild{Build: app + "/1", Percent: 100, Take: true}
+		w.wantStepMoves(app, promote)
+		w.must(promote)
+	}
+}

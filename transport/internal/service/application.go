@@ -166,9 +166,6 @@ func (b *builds) changeOwners(ctx context.Context, req *apiv1.PromoteBuildReques
 		return nil, wire.ChangeError(wire.BadField("percent", "needs a build with an id, because a named application has no canary"))
 	}
 	c := &fsm.ChangeApplication{Name: req.Name, Take: req.Take, Release: req.Release}
-	if err := gate.ValidateBody(c); err != nil {
-		return nil, wire.ChangeError(err)
-	}
 	if !req.Force {
 		if rej := before.CheckStepMoves(req.Name, c); rej != nil {
 			return nil, wire.ChangeError(rej)

@@ -154,7 +154,8 @@ func takeWarnings(v fsm.View, b *apiv1.Build, c *fsm.PromoteBuild) (warnings []s
 			warnings = append(warnings, canaryTakeWarning(v, b, owner, taken[owner]))
 			continue
 		}
-		warnings = append(warnings, fmt.Sprintf("--take transfers %s from %s, so their callers will run the code of %s", listNames(taken[owner]), owner, b.Name))
+		warnings = append(warnings, fmt.Sprintf("--take transfers %s from %s, so their callers will run the code of %s; "+
+			"that can include an open execution's later refund of an earlier payment", listNames(taken[owner]), owner, b.Name))
 		if triggers := triggersOf(v, taken[owner]); len(triggers) > 0 {
 			warnings = append(warnings, fmt.Sprintf("--take replaces the triggers %s of %s with those of %s, so their events and schedules may start nothing",
 				listNames(triggers), owner, b.Name))

@@ -52,6 +52,11 @@ func (b *builds) Promote(ctx context.Context, req *apiv1.PromoteBuildRequest) (*
 	if checksWorkers && int(c.Percent) > info.Percent && lacksWorkers {
 		return nil, wire.ChangeError(missingWorkers(res.Build, c, workers.unreached))
 	}
+	if c.Take && !req.Force {
+		if rej := before.CheckStepMoves(res.Build.Application, c); rej != nil {
+			return nil, wire.ChangeError(rej)
+		}
+	}
 	if c.Percent > 0 && !isNoBuild(c.Build) {
 		conflicts, rej := comparePrograms(before, res.Build, workers, c)
 		if rej == nil {

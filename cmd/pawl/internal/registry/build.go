@@ -143,7 +143,7 @@ or parked than on the current build. Use --dry-run to check that first.`,
 		},
 	}
 	c.Flags().Int32Var(req.Percent, "percent", 100, "percentage of new executions; 0 ends the build's canary")
-	c.Flags().BoolVar(&req.Force, "force", false, "promote the build even if it lacks workers, has a failing endpoint or removes a name that is in use, whose work then waits; for a named application, also move the steps of open executions")
+	c.Flags().BoolVar(&req.Force, "force", false, "promote the build even if it lacks workers, has a failing endpoint or removes a name that is in use, whose work then waits; also move the steps of open executions away from a named application")
 	c.Flags().BoolVar(&req.SkipWorkerCheck, "skip-worker-check", false, "promote the build even if it lacks workers or has a failing endpoint, but still check for removed names; use it if the workers scale to zero")
 	c.Flags().BoolVar(&req.Take, "take", false, "take over the function and step names that another application or program serves")
 	c.Flags().StringSliceVar(&req.Release, "release", nil, "give these steps or functions back to their former owner, for example after a rollback; a named application only stops declaring them")

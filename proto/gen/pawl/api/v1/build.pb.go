@@ -864,7 +864,7 @@ type PromoteBuildRequest struct {
 	// build becomes current.
 	Percent *int32 `protobuf:"varint,2,opt,name=percent,proto3,oneof" json:"percent,omitempty"`
 	// Promote the build even if some of its queues have no worker, or it removes a name that is in use.
-	// For a named application, apply take or release even if open executions then call a step in another one.
+	// Also apply take or release if it moves the steps of open executions to or from a named application.
 	Force bool `protobuf:"varint,3,opt,name=force,proto3" json:"force,omitempty"`
 	// Take over the function and step names that another application or program serves.
 	Take      bool   `protobuf:"varint,4,opt,name=take,proto3" json:"take,omitempty"`
