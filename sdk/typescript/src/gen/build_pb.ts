@@ -553,6 +553,7 @@ export type PromoteBuildRequest = Message<"pawl.api.v1.PromoteBuildRequest"> & {
 
   /**
    * Promote the build even if some of its queues have no worker, or it removes a name that is in use.
+   * Also apply take or release if it moves the steps of open executions to or from a named application.
    *
    * @generated from field: bool force = 3;
    */
