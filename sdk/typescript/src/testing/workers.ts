@@ -38,7 +38,8 @@ export class KitWorkers {
     if (application && queues.some((queue) => this.ownQueues.has(queue))) {
       this.transfer(async () => {
         await worker.ready
-        if (this.running.has(worker)) await this.client.api.builds.promote({ name: application, take: true, force: true })
+        if (this.running.has(worker))
+          await this.client.api.builds.promote({ name: application, take: true, force: true })
       })
     }
     this.rebalance()
