@@ -2545,6 +2545,11 @@ func CancelWarnings(v view.View, past view.Past, ids []types.ExecID) ([]string, 
 	return view.CancelWarnings(v, past, ids)
 }
 
+// CheckStepMoves is [view.CheckStepMoves].
+func CheckStepMoves(v view.View, app string, change command.Body) *command.Rejection {
+	return view.CheckStepMoves(v, app, change)
+}
+
 // CommandTypes is [view.CommandTypes].
 func CommandTypes() map[string]command.Body { return view.CommandTypes() }
 

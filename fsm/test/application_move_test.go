@@ -15,7 +15,7 @@ func take(app string) *command.ChangeApplication {
 // wantStepMoves checks the refusal of a change. Without parts, it expects none.
 func (w buildRig) wantStepMoves(app string, change command.Body, parts ...string) {
 	w.t.Helper()
-	rej := view.Snapshot(w.a).CheckStepMoves(app, change)
+	rej := view.CheckStepMoves(view.Snapshot(w.a), app, change)
 	if (rej != nil) != (len(parts) > 0) {
 		w.t.Fatalf("got the refusal %v, want one with %q", rej, parts)
 	}

@@ -16,8 +16,8 @@ import (
 // CheckStepMoves refuses a change of the application app if an open execution would then call a step in another
 // application. That one may use a provider that knows neither the execution's idempotency keys nor its payments.
 // A build may still take the steps of unnamed workers and of other builds, because released programs rely on that.
-// It returns nil if the change itself would be rejected.
-func (v View) CheckStepMoves(app string, change command.Body) *command.Rejection {
+// Like DryRun, it applies the change to a copy. It returns nil if the change itself would be rejected.
+func CheckStepMoves(v View, app string, change command.Body) *command.Rejection {
 	s, trial := StateOf(v), v.Shelf()
 	if !s.HasNamedApplications() || command.ValidateBody(change) != nil || TryCommand(trial, change).Rejection != nil {
 		return nil

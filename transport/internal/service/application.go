@@ -30,7 +30,7 @@ func (b *builds) RegisterApplication(ctx context.Context, req *apiv1.RegisterApp
 	workers := findQueueWorkers(ctx, b.node)
 	c.Connected = connectedPrograms(workers, c)
 	if c.Prune {
-		if rej := before.CheckStepMoves(c.Name, c); rej != nil {
+		if rej := fsm.CheckStepMoves(before, c.Name, c); rej != nil {
 			return nil, wire.ChangeError(rej)
 		}
 	}
@@ -167,7 +167,7 @@ func (b *builds) changeOwners(ctx context.Context, req *apiv1.PromoteBuildReques
 	}
 	c := &fsm.ChangeApplication{Name: req.Name, Take: req.Take, Release: req.Release}
 	if !req.Force {
-		if rej := before.CheckStepMoves(req.Name, c); rej != nil {
+		if rej := fsm.CheckStepMoves(before, req.Name, c); rej != nil {
 			return nil, wire.ChangeError(rej)
 		}
 	}
@@ -275,7 +275,7 @@ func (b *builds) deleteApplication(ctx context.Context, req *apiv1.DeleteBuildRe
 		return nil, wire.ChangeError(rej)
 	}
 	c := &fsm.ChangeApplication{Name: req.Name, Delete: true}
-	if rej := v.CheckStepMoves(req.Name, c); rej != nil {
+	if rej := fsm.CheckStepMoves(v, req.Name, c); rej != nil {
 		return nil, wire.ChangeError(rej)
 	}
 	if names := wireApplication(v, req.Name, findQueueWorkers(ctx, b.node)).Workers; len(names) > 0 {

@@ -53,7 +53,7 @@ func (b *builds) Promote(ctx context.Context, req *apiv1.PromoteBuildRequest) (*
 		return nil, wire.ChangeError(missingWorkers(res.Build, c, workers.unreached))
 	}
 	if c.Take && !req.Force {
-		if rej := before.CheckStepMoves(res.Build.Application, c); rej != nil {
+		if rej := fsm.CheckStepMoves(before, res.Build.Application, c); rej != nil {
 			return nil, wire.ChangeError(rej)
 		}
 	}
