@@ -150,7 +150,7 @@ func TestBuildTakesTheStepsOfANamedApplicationThroughItsOwnName(t *testing.T) {
 
 func TestBuildStillTakesTheStepsOfUnnamedWorkersAndOtherBuilds(t *testing.T) {
 	w := newBuildRig(t)
-	w.name("", "f.v1")
+	w.name("mail", "f.v1") // The check skips a namespace without a named application.
 	w.name("", "pay")
 	w.start("f", `{}`)
 	for _, app := range []string{"shop", "desk"} {
