@@ -66,6 +66,11 @@ func caseTriggers(r *run) {
 		{Name: "tick", Cron: "* * * * * *", Input: input("tick")},
 		{Name: "order", Event: event, Condition: "$.script != 'small'", Key: "${script}"},
 	}}}})
+	// The server stores the triggers after the definition, so an earlier event would have no handler.
+	r.until("the registration of the event trigger", func() bool {
+		_, err := r.client.Events().GetHandler(r.ctx, &apiv1.GetHandlerRequest{Name: report + ".order"})
+		return err == nil
+	})
 	r.point()
 	for _, result := range []string{"small", "large", "large", "last"} {
 		publish(result)
