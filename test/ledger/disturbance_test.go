@@ -130,8 +130,7 @@ func (r *run) resolveStall(ctx context.Context, x *apiv1.Execution) {
 	if r.taken["force"] > 0 && r.taken["retry"]+r.taken["rerun"]+r.taken["restart"] == 0 {
 		return
 	}
-	fitsNeither := r.taken["mix"] > 0 && strings.Contains(x.StallReason, "the recorded call") || r.rerunKeptOldUUID()
-	if r.stallDeployments++; r.stallDeployments > mixedDeployments && fitsNeither {
+	if r.stallDeployments++; r.stallDeployments > mixedDeployments && r.mayFitNeitherVersion(x.StallReason) {
 		r.stallDeployments, r.pending = 0, append(r.pending, disturbance{action: "force", at: "stall"})
 		r.reach(ctx, "stall")
 		return

@@ -3,6 +3,7 @@
 package ledger_test
 
 import (
+	"encoding/json"
 	"slices"
 	"strings"
 
@@ -33,6 +34,14 @@ func (e *evidence) mayStall() bool {
 		}
 	}
 	return e.switches > 0
+}
+
+// mayFitNeitherVersion reports whether a stall may come from a history that both versions have written, and that neither
+// can replay. A rollback can cause that only in a program with an unguarded edit.
+func (e *evidence) mayFitNeitherVersion(reason string) bool {
+	bothWrote := e.taken["mix"] > 0 || e.taken["rollback"] > 0 && len(e.program.find(unguardedEdit)) > 0
+	namesRecord := strings.Contains(reason, "the recorded call") || strings.Contains(reason, "the recorded value")
+	return bothWrote && namesRecord || e.rerunKeptOldUUID()
 }
 
 // rerunKeptOldUUID reports whether a rerun has started at an edited payment, after its UUID. The new code
@@ -200,6 +209,13 @@ func (e *evidence) raceMayClaimEqualCalls(n *node) bool {
 // mayAskAboutRepeats reports whether a retry has continued past calls that a new call could repeat with other arguments.
 func (e *evidence) mayAskAboutRepeats() bool {
 	return len(e.afterFailure) > 0 && len(e.program.find(is("try", "handle"))) > 0
+}
+
+// mayRepeatCorrection reports whether a call is strict, has no key, and belongs to the payment that a rerun has corrected.
+func (e *evidence) mayRepeatCorrection(t *apiv1.Task) bool {
+	var q request
+	strict := e.strict || t.Name == "wire"
+	return strict && !e.keyed && e.corrected != "" && json.Unmarshal([]byte(t.Input), &q) == nil && nodeID(q.Item) == e.corrected
 }
 
 // killHidesStall reports whether the reason of a stall is only that the driver has killed the worker of the last

@@ -220,7 +220,7 @@ func (r *run) resolveParked(ctx context.Context, t *apiv1.Task) {
 
 // decideRepeat resolves a possible repeat as an operator does, by looking for an earlier call with the same item.
 func (r *run) decideRepeat(ctx context.Context, t *apiv1.Task) {
-	if !r.mayAskAboutRepeats() {
+	if !r.mayAskAboutRepeats() && !r.mayRepeatCorrection(t) {
 		r.fail(violated("parked without a cause", "%s: %s", t.Ref, t.Reason))
 	}
 	q := &apiv1.ResolveParkedRequest{ExecutionId: t.ExecutionId, Ref: t.Ref, Action: apiv1.ResolveParkedRequest_RESUME, NewWork: true}

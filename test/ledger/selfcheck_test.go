@@ -84,6 +84,41 @@ func TestOnlyAKilledWorkerExcusesALostLeaseAsAStallReason(t *testing.T) {
 	}
 }
 
+func TestRollbackExcusesALastingStallOnlyWithAnUnguardedEdit(t *testing.T) {
+	const moved = "the recorded value uuid may have gone to the wrong call"
+	for _, c := range []struct {
+		action, edit, reason string
+		allowed              bool
+	}{
+		{"rollback", "swap", moved, true},
+		{"rollback", "swap", "the function has a bug", false},
+		{"rollback", "guard", moved, false},
+		{"deploy", "swap", moved, false},
+	} {
+		e := evidence{scenario: scenario{program: seq(&node{Op: "edit", ID: "e1", Kind: c.edit})}, taken: map[string]int{c.action: 1}}
+		if got := e.mayFitNeitherVersion(c.reason); got != c.allowed {
+			t.Errorf("got %v for %+v", got, c)
+		}
+	}
+}
+
+func TestCorrectionExcusesOnlyAStrictRepeatOfItsPayment(t *testing.T) {
+	for _, c := range []struct {
+		step, item     string
+		keyed, allowed bool
+	}{
+		{"wire", "p1", false, true},
+		{"wire", "p2", false, false},
+		{"wire", "p1", true, false},
+		{"pay", "p1", false, false},
+	} {
+		e := evidence{scenario: scenario{keyed: c.keyed}, corrected: "p1"}
+		if got := e.mayRepeatCorrection(&apiv1.Task{Name: c.step, Input: encode(object{"item": c.item})}); got != c.allowed {
+			t.Errorf("got %v for %+v", got, c)
+		}
+	}
+}
+
 func TestOracleReportsOtherProgramsAndBuilds(t *testing.T) {
 	program := seq(&node{Op: "pay", ID: "p1"})
 	e := evidence{scenario: scenario{program: program, builds: []*node{program}}, pinning: pinning{build: "ledger/a"}}
