@@ -25,7 +25,7 @@ type fieldHistory struct {
 	earlier     int               // the number of sets that precede the payload
 	defaults    map[string]any
 	acceptsLoss bool
-	all         map[string]bool
+	all         map[string]bool // the paths of all sets, except those of unrelated programs
 }
 
 // maxCachedHistories bounds historyCache, which is cleared when it is full.
@@ -47,6 +47,7 @@ func parseFieldHistory(text string) *fieldHistory {
 		Changes     []struct{ Add, Remove []string }
 		Defaults    map[string]json.RawMessage
 		AcceptsLoss bool
+		Unrelated   []string
 	}
 	_ = json.Unmarshal([]byte(text), &encoded) // The server has written it.
 	h := &fieldHistory{earlier: encoded.Earlier, acceptsLoss: encoded.AcceptsLoss, defaults: make(map[string]any), all: make(map[string]bool)}
@@ -60,6 +61,9 @@ func parseFieldHistory(text string) *fieldHistory {
 			set[strings.ToLower(path)], h.all[strings.ToLower(path)] = true, true
 		}
 		h.sets = append(h.sets, set)
+	}
+	for _, path := range encoded.Unrelated {
+		delete(h.all, strings.ToLower(path))
 	}
 	for path, value := range encoded.Defaults {
 		h.defaults[strings.ToLower(path)] = parseExact(string(value))

@@ -57,7 +57,7 @@ type recordingCall struct {
 	Compensation, Cleanup, Unvalidated  bool
 	Strict, UnknownOutcome, Refused     bool
 	Retried, AfterFailure, Handler      bool
-	Orphaned                            bool
+	Orphaned, AfterNewField             bool
 	Undecided, NotHappened              bool
 	SameAs, EarlierError                string
 	Branch                              []struct{ ID, OpenedAfter, Item, Items, StartedAfter uint32 }
@@ -145,7 +145,7 @@ func (c *recordingCall) record() (*apiv1.RecordedCall, error) {
 		Strict: c.Strict, UnknownOutcome: c.UnknownOutcome, Refused: c.Refused, Retried: c.Retried, AfterFailure: c.AfterFailure, Handler: c.Handler,
 		Orphaned:  c.Orphaned,
 		Undecided: c.Undecided, SameAs: c.SameAs, Arrival: c.Arrival, DeliverAt: c.DeliverAt,
-		NotHappened: c.NotHappened, EarlierError: c.EarlierError,
+		NotHappened: c.NotHappened, EarlierError: c.EarlierError, AfterNewField: c.AfterNewField,
 	}
 	if keyIsSeparate(kind) {
 		r.Key = c.Key

@@ -120,7 +120,9 @@ func (c *AdvanceFunction) Delivered() uint32 {
 var featureMessageOrder = &Feature{Version19, "the code order of messages is unavailable until all nodes are upgraded"}
 
 func (c *AdvanceFunction) feature() *Feature {
-	if c.AnyCall(func(call *Call) bool { return call.Expected != "" || call.ReadOnly || call.Corrects() }) {
+	if c.AnyCall(func(call *Call) bool {
+		return call.Expected != "" || call.ReadOnly || call.AfterNewField || call.Corrects()
+	}) {
 		return featurePayloadFields
 	}
 	if c.Rules == Rules06 {

@@ -69,6 +69,8 @@ type Call struct {
 	Expected string
 	// ReadOnly means that the step of a forward-only function has no effect.
 	ReadOnly bool
+	// AfterNewField means that the run of a forward-only function has used a record that lacks an optional field.
+	AfterNewField bool
 }
 
 // MayShare reports whether the input of the call is for a worker. State itself interprets the inputs of other calls.
@@ -179,6 +181,7 @@ func (c *Call) Fields(f *store.Codec) {
 	store.Str(f, 201, &c.Location)
 	store.Str(f, 202, &c.Expected)
 	f.Flag(203, &c.ReadOnly)
+	f.Flag(204, &c.AfterNewField)
 }
 
 // Validate checks the fields of the call, and that its kind allows them.

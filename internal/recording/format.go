@@ -105,6 +105,7 @@ type Call struct {
 	KeepsSignal      bool            `json:"keepsSignal,omitempty"`
 	NotHappened      bool            `json:"notHappened,omitempty"`
 	EarlierError     string          `json:"earlierError,omitempty"`
+	AfterNewField    bool            `json:"afterNewField,omitempty"`
 	Request          string          `json:"request,omitempty"`
 	Input            json.RawMessage `json:"input,omitempty"`
 	Output           json.RawMessage `json:"output,omitempty"`

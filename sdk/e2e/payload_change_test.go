@@ -206,6 +206,42 @@ func TestNewOptionalFieldKeepsTheOrderAndTheKeysOfCalls(t *testing.T) {
 	sdktest.AssertSame(t, sdktest.Record(s.Cluster, e), pawl.ReplayOnly(noted...))
 }
 
+// twoPayments returns a function that pays with the types A and B, and that returns the results in the order plain, noted.
+func twoPayments[A, B any]() *pawl.Function[int, int] {
+	return pawl.NewDurable("two_payments", func(c *pawl.Context, _ int) (int, error) {
+		first := pawl.RemoteStep[A, int]("count_payment").Must(c, quoteAs[A]())
+		second := pawl.RemoteStep[B, int]("count_payment").Must(c, quoteAs[B]())
+		if _, isSwapped := any(new(A)).(*notedQuote); isSwapped {
+			first, second = second, first
+		}
+		return first*10 + second, awaitGo(c)
+	})
+}
+
+// A program of 0.6.0 may swap two calls that differ only in a default. Each keeps its result.
+func TestCallsThatDifferOnlyInADefaultStaySeparate(t *testing.T) {
+	s, runs := newSite(t, 1), new(atomic.Int64)
+	s.deployed(pawl.NewStep("count_payment", func(context.Context, notedQuote) (int, error) { return int(runs.Add(1)), nil }))
+	old := twoPayments[quote, notedQuote]()
+	stop := s.deployed(old)
+	e := start(s, old, 0)
+	s.until(e.ID, hasRef("go"))
+	stop()
+
+	// The first call takes the second record, so the second call must not take the first one.
+	stop = s.deployed(twoPayments[notedQuote, notedQuote]())
+	s.must(e.Signal(s.ctx, "go", 0))
+	s.untilStall(e, "has not used the recorded call")
+	stop()
+
+	s.deployed(twoPayments[notedQuote, quote]())
+	_ = e.Retry(s.ctx) // The execution may have finished already.
+	s.wantNumber(e, 12)
+	if runs.Load() != 2 {
+		t.Errorf("got %d payments, want 2", runs.Load())
+	}
+}
+
 func paymentRounds[T any]() []pawl.Declaration {
 	pay := pawl.NewStep("pay_round", func(context.Context, T) (int, error) { return 0, errors.New("no response") }, pawl.Retries(0))
 	return []pawl.Declaration{pay, pawl.NewDurable("payment_rounds", func(c *pawl.Context, round int) (int, error) {

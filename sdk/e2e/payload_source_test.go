@@ -1,9 +1,11 @@
 package e2e
 
 import (
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/internal/testwait"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
@@ -40,6 +42,87 @@ func TestFieldOfUnrelatedCodeDoesNotStallAStep(t *testing.T) {
 			s.untilStall(start(s, couponShop, 100), "newer code has written the argument coupon")
 		})
 	}
+}
+
+// idle returns a function that only identifies its program.
+func idle(name string) pawl.Declaration {
+	return pawl.NewDurable(name, func(*pawl.Context, int) (int, error) { return 0, nil })
+}
+
+// In these programs of 0.6.0, the step ignores a field that only another unnamed program declares.
+func TestFieldOfAnotherUnnamedProgramDoesNotStallARemoteCall(t *testing.T) {
+	t.Parallel()
+	for name, x := range map[string]struct {
+		opts []pawl.WorkerOption
+		more []pawl.Declaration
+	}{
+		"only steps":      {},
+		"with a function": {more: []pawl.Declaration{idle("bank")}},
+		"named":           {opts: inApplication("bank")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t, 1)
+			s.deployed(couponShop)
+			stop := s.deployedWith(x.opts, append(x.more, billing[quote]())...)
+			s.deployed(idle("mail"), billing[couponQuote]())()
+			s.wantNumber(start(s, couponShop, 100), 500)
+
+			// Once the receiver has added the field, its older code must not drop it.
+			stop()
+			s.deployedWith(x.opts, append(x.more, billing[couponQuote]())...)()
+			s.deployedWith(x.opts, append(x.more, billing[quote]())...)
+			s.untilLastingStall(start(s, couponShop, 100))
+		})
+	}
+}
+
+// untilLastingStall waits until an old worker has declined the coupon more often than it would for an unrelated program.
+func (s *site) untilLastingStall(e *pawl.Execution[int]) {
+	s.t.Helper()
+	testwait.Until(s.t, "six refusals", func() bool {
+		resp, err := s.Client.Executions().Get(s.ctx, &apiv1.GetExecutionRequest{ExecutionId: e.ID, Tasks: true})
+		if s.must(err); resp.Execution.Ended != nil {
+			s.t.Fatalf("got %s, want a stall\n%s", resp.Execution.Status, s.Story(e.ID))
+		}
+		return slices.ContainsFunc(resp.Tasks, func(task *apiv1.Task) bool { return task.Ref == "bill_quote" && task.Polls >= 6 })
+	})
+	s.untilStall(e, "newer code has written the argument coupon")
+}
+
+// A program is known by its first function, so these deployments look like a second program at their registration.
+func TestNewArgumentIsProtectedIfADeploymentChangesItsFunctions(t *testing.T) {
+	t.Parallel()
+	for name, x := range map[string]struct{ old, next []pawl.Declaration }{
+		"added":   {[]pawl.Declaration{idle("bank")}, []pawl.Declaration{idle("audit"), idle("bank")}},
+		"removed": {[]pawl.Declaration{idle("audit"), idle("bank")}, []pawl.Declaration{idle("bank")}},
+		"renamed": {[]pawl.Declaration{idle("audit"), idle("bank")}, []pawl.Declaration{idle("audits"), idle("bank")}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t, 1)
+			s.deployed(couponShop)
+			s.deployed(append(x.old, billing[quote]())...)()
+			s.deployed(append(x.next, billing[couponQuote]())...)()
+			s.deployed(append(x.old, billing[quote]())...)
+			s.untilLastingStall(start(s, couponShop, 100))
+		})
+	}
+}
+
+func TestAnotherProgramDeclinesANewArgumentOfTheCallersSharedStep(t *testing.T) {
+	s := newSite(t, 1)
+	s.deployed(idle("bank"), billing[quote](pawl.Shared()))
+	s.deployed(couponShop, billing[couponQuote](pawl.Shared()))()
+	s.deployed(couponShop)
+	s.untilLastingStall(start(s, couponShop, 100))
+}
+
+func TestPinnedBuildDeclinesANewArgumentOfItsUnnamedCode(t *testing.T) {
+	s := newSite(t, 1)
+	s.deployed(couponShop)
+	s.deployedWith(inApplication("bank/1"), idle("bank"), billing[quote]())
+	s.must(errorOf(s.Client.Builds().Promote(s.ctx, &apiv1.PromoteBuildRequest{Name: "bank/1"})))
+	s.deployed(idle("bank"), billing[couponQuote]())()
+	s.untilLastingStall(start(s, couponShop, 100))
 }
 
 func TestDomainsMayHaveDifferentFields(t *testing.T) {

@@ -437,11 +437,15 @@
     - {programs: [0.6.0 manual/python/test_forward_edges.py], test: "test_one_deployment_removes_a_field_and_a_later_one_adds_another", output: STALLED}
 
 - kind: accepted
-  guide: Rolls back code that added a field
-  change: A step or a compensation stalls if its worker would drop an argument that newer code has written.
+  guide: Sends a new field to older code
+  change: A step, a compensation or a function stalls if its worker would drop an argument that newer code has written.
   corrects: An old worker dropped a discount, so the order paid the full price. An unimportant field looks the same.
   failures:
     - {programs: [0.6.0 manual/python/test_forward_edges.py], test: "test_a_compensation_drops_a_new_argument_after_a_rollback", output: STALLED}
+    - programs: &optional [0.6.0 manual/python/test_optional_arguments.py]
+      test: test_an_old_worker_drops_a_field_after_a_newer_one_has_stopped
+      output: newer code has written the argument notice.channel
+    - {programs: *optional, test: test_the_current_build_drops_an_argument_of_a_canary, output: newer code has written the argument coupon}
 
 - kind: accepted
   guide: Lets a forward-only function time out

@@ -139,7 +139,8 @@ func (e *encoder) call(x fsm.RecordingCall) bool {
 		Held:     c.Held, Undecided: c.Undecided, SameAs: c.SameAs, Arrival: c.Arrival, DeliverAt: c.DeliverAt, Overtaken: c.Overtaken,
 		EndedMillis: int64(c.Ended), ClockMillis: int64(c.Clock),
 		ResultHistory: c.ResultHistory, KeepsSignal: c.KeepsSignal, NotHappened: c.NotHappened, EarlierError: c.EarlierError,
-		Input: e.payload(x.Input), Output: e.payload(x.Output),
+		AfterNewField: c.AfterNewField,
+		Input:         e.payload(x.Input), Output: e.payload(x.Output),
 	}
 	for _, level := range c.Branch {
 		m.Branch = append(m.Branch, recording.BranchLevel(level))

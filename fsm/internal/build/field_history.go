@@ -113,6 +113,9 @@ func historyWith(s *state.State, site state.PayloadSite, declaration string, ear
 		h.Changes = withFields(s, h.Changes, declaration, predecessorOf(old.Current, by.Program), by.Source)
 	}
 	h.Current, h.Defaults = current, withDefaults(h.Defaults, declaration, site.Role)
+	if site.Role == state.StepInput {
+		h.Unrelated = unrelatedAfter(old, paths, by)
+	}
 	if !slices.Equal(deployedFields(h), deployedFields(old)) {
 		h.CurrentSince = s.Now
 	}

@@ -46,8 +46,9 @@ func ResultHistory(s *state.State, e *state.Execution, f *state.Fragment, always
 // IsFirstWait reports whether ref is the reference name of a round's first call with a name.
 func IsFirstWait(name, ref string) bool { return ref == name || ref == command.Join(name, "__1") }
 
-// ArgumentHistory returns the history for the input that the call f has stored for a step.
-func ArgumentHistory(s *state.State, e *state.Execution, f *state.Fragment, step string, always bool) string {
+// ArgumentHistory returns the history for the input that the call f has stored for a step. stalls is from the attempt
+// that receives the history.
+func ArgumentHistory(s *state.State, e *state.Execution, f *state.Fragment, step string, stalls uint32, always bool) string {
 	h := participantsOf(s, e, &f.Call, state.CodeName{Name: step, Step: true}).historyAt(state.PayloadSite{Role: state.StepInput, Name: step})
 	if len(h.Changes) == 0 || len(h.Changes) == 1 && !always {
 		return ""
@@ -58,7 +59,11 @@ func ArgumentHistory(s *state.State, e *state.Execution, f *state.Fragment, step
 	} else if f.Call.Compensation {
 		stored = e.Created
 	}
-	return encodeHistory(h, stored, inputMembers(h, f.Call.Options().Forward.AcceptsLoss))
+	members := inputMembers(h, f.Call.Options().Forward.AcceptsLoss)
+	if len(h.Unrelated) > 0 && !f.Call.Own && stalls >= maxUnrelatedRefusals {
+		members += string(appendPaths([]byte(`,"unrelated":[`), unrelatedFields(s, step, s.PlanOf(e).Name)))
+	}
+	return encodeHistory(h, stored, members)
 }
 
 // inputMembers returns the members that only the history of an input has, each after a comma.
@@ -160,19 +165,19 @@ func encodeHistory(h state.FieldHistory, stored types.Millis, members string) st
 }
 
 func appendChanges(out []byte, changes []state.FieldChange) []byte {
-	appendPaths := func(paths []string) {
-		for _, path := range paths {
-			out = append(expr.AppendString(out, path), ',')
-		}
-		out = closeList(out, ']')
-	}
 	out = append(out, '[')
 	for _, c := range changes {
-		out = append(out, `{"add":[`...)
-		appendPaths(c.Added)
-		out = append(out, `,"remove":[`...)
-		appendPaths(c.Removed)
+		out = appendPaths(append(out, `{"add":[`...), c.Added)
+		out = appendPaths(append(out, `,"remove":[`...), c.Removed)
 		out = append(out, "},"...)
+	}
+	return closeList(out, ']')
+}
+
+// appendPaths completes the JSON array that out has begun.
+func appendPaths(out []byte, paths []string) []byte {
+	for _, path := range paths {
+		out = append(expr.AppendString(out, path), ',')
 	}
 	return closeList(out, ']')
 }

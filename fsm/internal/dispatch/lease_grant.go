@@ -46,7 +46,7 @@ func grant(s *state.State, e *state.Execution, t *state.Task, o command.Offer) {
 	if e.IsFunctionTask(t) {
 		s.Out.Grants[len(s.Out.Grants)-1].FieldOrigins = FieldOrigins(s, e, false)
 	} else if n.Called == def.CallStep && e.ForwardOnly() {
-		if history := build.ArgumentHistory(s, e, s.CallOf(t), n.Name, false); history != "" {
+		if history := build.ArgumentHistory(s, e, s.CallOf(t), n.Name, t.Stalls(), false); history != "" {
 			s.Out.Grants[len(s.Out.Grants)-1].FieldOrigins = command.Join(`{"input":[],"state":[],"history":`, history, "}")
 		}
 	}

@@ -157,6 +157,7 @@ func newReportedCall(s *state.State, r *state.Run, c *command.Call, input state.
 // optionsOfCall returns the options to store for a new call.
 func optionsOfCall(s *state.State, e *state.Execution, c *command.Call) *state.CallOptions {
 	o := state.CallOptions{Domain: c.Domain, Conflict: c.Conflict, Forward: state.ForwardCall{Location: c.Location, Expected: c.Expected}}
+	o.Forward.AfterNewField = c.AfterNewField && e.ForwardOnly()
 	if c.Kind.HasEffect() {
 		o.Key, o.Forward.RaiseErrors, o.Forward.ReadOnly = c.Key, c.RaiseErrors, c.ReadOnly && e.ForwardOnly()
 	}

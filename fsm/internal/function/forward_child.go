@@ -56,7 +56,7 @@ func noteEarlierError(s *state.State, e *state.Execution, t *state.Task, child *
 func resetFailure(s *state.State, t *state.Task) {
 	flow.ChangeForwardCall(s, t, func(x *state.ForwardCall) {
 		*x = state.ForwardCall{RaiseErrors: x.RaiseErrors, Location: x.Location, Expected: x.Expected, Declined: x.Declined, AcceptsLoss: x.AcceptsLoss,
-			ReadOnly: x.ReadOnly, FirstDispatch: x.FirstDispatch}
+			ReadOnly: x.ReadOnly, AfterNewField: x.AfterNewField, FirstDispatch: x.FirstDispatch}
 	})
 }
 

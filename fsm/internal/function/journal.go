@@ -69,7 +69,7 @@ func RecordedCall(s *state.State, e *state.Execution, f *state.Fragment, t *stat
 		Compensation: f.Call.Compensation, Entry: t.Entry, Outcome: state.OutcomeOf(e, &f.Call, t),
 		CompensatedBy: f.Call.CompensatedBy, ChangedArguments: f.Call.ChangedArguments, Cleanup: f.Call.Cleanup, Inline: f.Call.Inline,
 		Branch: f.Call.Branch.Path, Strict: f.Call.Strict || f.Call.StrictChild, Key: f.Call.RecordedKey(), Refused: f.Call.Refused,
-		Overtaken: f.Call.Overtaken,
+		Overtaken: f.Call.Overtaken, AfterNewField: f.Call.Optional != nil && f.Call.Optional.Forward.AfterNewField,
 	}
 	c.Held, c.Undecided, c.SameAs = c.Outcome == state.CallOpen && t.IsHeld(), f.Call.Repeat().Decision == state.RepeatUndecided, f.Call.Repeat().SameAs
 	c.NotHappened = c.Outcome != state.CallCompleted && isCorrectable(s, &f.Call)
@@ -117,7 +117,7 @@ func AddInput(s *state.State, e *state.Execution, f *state.Fragment, c *state.Re
 	}
 	var histories []byte
 	add := func(step string) {
-		if history := build.ArgumentHistory(s, e, f, step, true); history != "" {
+		if history := build.ArgumentHistory(s, e, f, step, 0, true); history != "" {
 			histories = expr.SetKey(state.RawData(histories).Bytes(), step, []byte(history))
 		}
 	}

@@ -54,8 +54,9 @@ type RecordedCall struct {
 	// KeepsSignal means that the wait has timed out although it keeps a signal that the code could not read.
 	KeepsSignal bool
 	// NotHappened means that an operator has recorded that the step had no effect, so the code may correct its arguments.
-	NotHappened  bool
-	EarlierError string // as in ForwardCall
+	NotHappened   bool
+	EarlierError  string // as in ForwardCall
+	AfterNewField bool   // as in ForwardCall
 	// Input, ChildKey and ArgumentHistories are set only on request. The last maps each step that may still receive Input to its history.
 	Input                       []byte // read only
 	ChildKey, ArgumentHistories string

@@ -46,6 +46,9 @@ type FieldHistory struct {
 	Current []ProgramFields
 	// CurrentSince is the time since which the first declaration in Current has had its set of fields.
 	CurrentSince types.Millis
+	// Unrelated has the sorted paths that were new when an unnamed program first declared a step's input beside other
+	// programs, and that no deployment has added or removed since.
+	Unrelated []string
 }
 
 // FieldChange is the difference between two sets of fields. Both lists hold sorted paths.
@@ -90,4 +93,5 @@ func fieldHistoryFields(f *store.Codec, k *PayloadSite, h *FieldHistory) {
 		store.Str(f, 2, &p.Declaration)
 	})
 	store.Signed(f, 8, &h.CurrentSince)
+	store.Each(f, 9, &h.Unrelated, store.Str)
 }

@@ -74,6 +74,7 @@ type ForwardCall struct {
 	// RelativeDeadline is the time at which the relative timeout of a wait expires unless it is postponed. It is 0 for any other call.
 	RelativeDeadline      types.Millis
 	RaiseErrors, ReadOnly bool
+	AfterNewField         bool // as in command.Call
 	// Cleared means that an operator has confirmed that a call of a finished execution has left no effect.
 	Cleared bool
 	// Declined means that the last failure had command.FailTask.Outdated, and AcceptsLoss that an operator has then run the call again.
@@ -103,6 +104,7 @@ func (x *ForwardCall) fields(f *store.Codec) {
 	store.Signed(f, 216, &x.FirstDispatch)
 	store.Signed(f, 217, &x.RelativeDeadline)
 	f.Flag(218, &x.Cleared)
+	f.Flag(219, &x.AfterNewField)
 }
 
 // UnreadableSignals holds the signals of one wait that the code could not read. It is never changed in place.

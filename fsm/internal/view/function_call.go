@@ -100,7 +100,7 @@ func (v View) Calls(q CallQuery) (CallPage, *command.Rejection) {
 func (v View) recordedCall(e *state.Execution, f *state.Fragment, t *state.Task, q CallQuery) state.RecordedCall {
 	s := StateOf(v)
 	c := function.RecordedCall(s, e, f, t)
-	if q.Inputs && e.ForwardOnly() {
+	if q.Inputs && e.ForwardOnly() && s.Since(command.PayloadsAreDeclared) { // An older State cannot store Call.AfterNewField.
 		function.AddInput(s, e, f, &c)
 	}
 	if q.Masked && c.Output != nil {

@@ -16,7 +16,7 @@ import (
 const maxComparedRecords = 256
 
 // byDefaults returns the oldest unused record that differs from the call only in fields that it lacks, and that hold their
-// defaults in the call. It returns nil if an older record is equal.
+// defaults in the call. It returns nil if an older record is equal, or if the two are separate calls.
 func (m *Machine) byDefaults(g *group, f *Future) *record {
 	call := f.call
 	first := g.records.firstUnused()
@@ -34,12 +34,26 @@ func (m *Machine) byDefaults(g *group, f *Future) *record {
 		case r.Digest == call.Digest:
 			return nil
 		case r.Input != "" && (classOf(call.Kind) != kindChild || r.ChildKey == call.Key):
-			if _, differs := firstDifference(decodeJSON(r.Input), current, f.declaration(), ""); !differs {
+			if _, differs := firstDifference(decodeJSON(r.Input), current, f.declaration(), ""); !differs && !g.isSeparate(r, call.Digest) {
 				return r
 			}
 		}
 	}
 	return nil
+}
+
+// isSeparate reports whether a run has recorded a call with the digest after r, although it had matched nothing by defaults.
+// That code made both calls, so a call with this digest is not a newer form of r.
+func (g *group) isSeparate(r *record, digest uint64) bool {
+	if g.lastPlain == nil { // A match by defaults changes the digest of its record, so this must come first.
+		g.lastPlain = make(map[uint64]int)
+		for _, other := range g.records {
+			if !other.AfterNewField {
+				g.lastPlain[other.Digest] = other.place
+			}
+		}
+	}
+	return g.lastPlain[digest] > r.place
 }
 
 func (f *Future) declaration() any {

@@ -136,6 +136,7 @@ func (m *Machine) queueCall(f *Future, ref string) {
 	}
 	call, r := f.call, f.record
 	call.Ref, call.Interrupted = ref, m.interrupts(f)
+	call.AfterNewField = m.hasNewField && (isEffect(call.Kind) || call.Kind == kindRegistration)
 	r.RecordedCall, r.unsent = &apiv1.RecordedCall{Ref: ref, Kind: call.Kind, Name: call.Name, CompensatedBy: call.CompensatedBy}, true
 	if isInstant(call.Kind) {
 		r.Outcome, r.Output = apiv1.RecordedCall_COMPLETED, call.Input

@@ -38,11 +38,12 @@ func Digest(input string) uint64 {
 // verify has accepted it.
 type matcher struct {
 	index
-	cursor    *record // the ordered record that was used last
-	highest   int     // the highest place of an ordered record that has been used
-	position  uint32  // the entry of the loaded result that was delivered last
-	replaying bool    // the running code has run before
-	finding   string  // see Change
+	cursor      *record // the ordered record that was used last
+	highest     int     // the highest place of an ordered record that has been used
+	position    uint32  // the entry of the loaded result that was delivered last
+	replaying   bool    // the running code has run before
+	finding     string  // see Change
+	hasNewField bool    // a call has used a record that lacks an optional field
 
 	handles map[string]bool // the ids of the callbacks that this run has created
 }
@@ -74,6 +75,7 @@ func (m *Machine) match(f *Future) bool {
 	}
 	if extended != nil && older(same, extended) == extended {
 		same, extended.Digest = extended, f.call.Digest // The later checks treat the record as equal.
+		m.hasNewField = true
 	}
 	switch same = m.preferOptional(f, same); {
 	case taken != nil && older(same, taken) == taken && m.revoke(taken):

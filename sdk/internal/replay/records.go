@@ -130,6 +130,7 @@ type group struct {
 	byDigest        map[uint64]recordList // built at the first call that differs from the oldest unused record
 	taken           map[uint64][]*record  // records that went to a call with other arguments
 	byKey, byBranch map[string]*group     // built on first use
+	lastPlain       map[uint64]int        // the highest place of each digest without AfterNewField; see isSeparate
 
 	removed  bool    // the name is in Config.Dropped, or this is an optionalGroup
 	stray    bool    // the code neither declares this name nor has called it

@@ -293,6 +293,26 @@ def test_new_optional_parameter_matches_the_records_of_an_async_function(client:
         assert (execution.result(DEADLINE), sorted(runs)) == ([1, 2, 1], [1, 1, 2])
 
 
+def test_calls_that_differ_only_in_a_default_stay_separate(client: pawl.Client, name: str) -> None:
+    @pawl.step(name=f"{name}_pay")
+    def pay(who: str, tip: int = 0) -> None: ...
+
+    def release(first: dict[str, int], second: dict[str, int]) -> tuple[Any, ...]:
+        @pawl.durable(name=name)
+        def main() -> None:
+            pay("ann", **first)
+            pay("ann", **second)
+            pawl.wait_for("go")
+
+        return main, pay
+
+    with deployed(client, *(old := release({}, {"tip": 0}))):
+        until_call(client.start(old[0]), "go")
+    assert not findings(client, *release({"tip": 0}, {}))
+    # The first call takes the second record, so the second call must not take the first one.
+    assert "stalls: " in findings(client, *release({"tip": 0}, {"tip": 0}))
+
+
 class Charge(BaseModel):
     order: str = "A-1"
 

@@ -14,6 +14,7 @@ interface EncodedHistory {
   changes?: { add?: string[]; remove?: string[] }[]
   defaults?: Record<string, unknown>
   acceptsLoss?: boolean
+  unrelated?: string[]
 }
 
 /** A step must not run with its stored arguments. */
@@ -113,7 +114,8 @@ class FieldHistory {
   private readonly keyEndings: string[]
 
   constructor(encoded: string, own: ReadonlySet<string>, owns: boolean) {
-    const { earlier = 0, changes = [], defaults = {}, acceptsLoss = false } = parse(encoded) as EncodedHistory
+    const history = parse(encoded) as EncodedHistory
+    const { earlier = 0, changes = [], defaults = {}, acceptsLoss = false, unrelated = [] } = history
     for (const { add = [], remove = [] } of changes) {
       const set = new Set(this.sets.at(-1))
       for (const path of remove) set.delete(path)
@@ -121,7 +123,7 @@ class FieldHistory {
       this.sets.push(set)
     }
     const undeclaredIn = (sets: ReadonlySet<string>[]) =>
-      new Set(sets.flatMap((set) => [...set].filter((path) => !own.has(path))))
+      new Set(sets.flatMap((set) => [...set].filter((path) => !own.has(path) && !unrelated.includes(path))))
     const position = this.sets.findIndex((set) => set.size === own.size && [...set].every((path) => own.has(path)))
     this.undeclared = undeclaredIn(this.sets)
     this.later = undeclaredIn(position < 0 ? [] : this.sets.slice(position + 1))

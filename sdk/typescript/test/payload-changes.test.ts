@@ -145,6 +145,41 @@ test('an outdated worker declines a new argument', async (t) => {
   )
 })
 
+test('a remote step ignores a field that only another unnamed program declares', async (t) => {
+  const site = await Site.open(t)
+  const shop = pawl.durableFn('coupon_shop', () => pawl.remoteStep<Quote, number>('bill')({ ...stored, coupon: 100 }))
+  await site.serve([shop])
+  await site.serve([billing(Original)])
+  const mail = pawl.durableFn('mail', async () => 0)
+  const other = await site.serve([mail, billing(WithCoupon)])
+  await site.client.run(mail, undefined)
+  await other.stop()
+  assert.equal(await site.client.run(shop, undefined), 500)
+})
+
+test('calls that differ only in a default stay separate', async (t) => {
+  const site = await Site.open(t)
+  let runs = 0
+  const pay = pawl.step('pay', { input: WithCoupon }, () => ++runs)
+  const explicit = { ...stored, coupon: 0 }
+  const release = (first: Quote, second: Quote) => [
+    pay,
+    pawl.durableFn('two_payments', async () => {
+      const results = [await pay(first), await pay(second)]
+      await pawl.waitFor('go')
+      return first === explicit ? results.reverse() : results
+    }),
+  ]
+  await site.deploy(...release(stored, explicit))
+  const run = await site.client.start(pawl.remoteFn('two_payments'), null)
+  await untilCall(run, 'go')
+  // The first call takes the second record, so the second call must not take the first one.
+  assert.match(await site.findings(...release(explicit, explicit)), /stalls: .*has not used the recorded call/)
+  await site.deploy(...release(explicit, stored))
+  await run.signal('go')
+  assert.deepEqual([await run.result(), runs], [[1, 2], 2])
+})
+
 test('a classic function ignores the histories of its steps', async (t) => {
   const site = await Site.open(t)
   const shop = pawl.fn('classic_shop', () => pawl.remoteStep<Quote, number>('bill')({ ...stored, coupon: 100 }))

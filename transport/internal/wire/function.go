@@ -81,6 +81,7 @@ func commandCall(x *apiv1.NewCall) (c fsm.Call, err error) {
 		Key: x.Key, Domain: x.Domain, Child: x.Child, Rejects: x.Rejects, Validated: x.Validated, Inline: x.Inline,
 		Branch: commandBranch(x), Strict: x.Strict, Repeats: x.Repeats, Conflict: fsm.KeyConflict(x.Conflict),
 		MayRepeat: x.MayRepeat, MovedValue: x.MovedValue, RaiseErrors: x.RaiseErrors, ReadOnly: x.ReadOnly, Location: fsm.TruncateTo(x.Location, fsm.MaxName),
+		AfterNewField: x.AfterNewField,
 	}
 	if x.Conflict < apiv1.NewCall_JOIN || x.Conflict > apiv1.NewCall_FAIL_IF_RUNNING {
 		return c, BadField("calls.conflict", "must be JOIN, FAIL or FAIL_IF_RUNNING")
@@ -133,7 +134,7 @@ func Call(c *fsm.RecordedCall) *apiv1.RecordedCall {
 		CompensatedBy: c.CompensatedBy, ChangedArguments: c.ChangedArguments, Cleanup: c.Cleanup, Unvalidated: c.Unvalidated, Inline: c.Inline,
 		Branch: Branch(c.Branch), Strict: c.Strict, Key: c.Key, UnknownOutcome: c.UnknownOutcome, Refused: c.Refused,
 		ResultHistory: c.ResultHistory, KeepsSignal: c.KeepsSignal, ChildKey: c.ChildKey, ArgumentHistories: c.ArgumentHistories,
-		NotHappened: c.NotHappened, EarlierError: ValidText(c.EarlierError),
+		NotHappened: c.NotHappened, EarlierError: ValidText(c.EarlierError), AfterNewField: c.AfterNewField,
 	}
 	if c.Input != nil {
 		m.Input = Text(c.Input)

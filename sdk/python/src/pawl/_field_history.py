@@ -32,7 +32,7 @@ class History:
         for change in encoded.get("changes", ()):
             paths = paths.difference(change.get("remove", ())).union(change.get("add", ()))
             self.sets.append(paths)
-        self.undeclared = frozenset[str]().union(*self.sets) - declared.paths
+        self.undeclared = frozenset[str]().union(*self.sets).difference(declared.paths, encoded.get("unrelated", ()))
         self.later: frozenset[str] = frozenset()  # the paths in the sets after the reader's own
         if declared.paths in self.sets:
             self.later = self.later.union(*self.sets[self.sets.index(declared.paths) + 1 :])

@@ -33,6 +33,7 @@ const optionalFields = [
   'deliverAt',
   'notHappened',
   'earlierError',
+  'afterNewField',
 ] as const
 const emptyLevel: Level = { id: 0, openedAfter: 0, item: 0, items: 0, startedAfter: 0 }
 

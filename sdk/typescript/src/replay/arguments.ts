@@ -19,7 +19,7 @@ export function needsArguments(group: Group, { call, options, machine }: Call): 
 
 /**
  * Returns the oldest unused record that equals a call, except that it lacks fields which hold their defaults in the
- * call. It returns undefined if an older record has the call's digest.
+ * call. It returns undefined if an older record has the call's digest, or if the two are separate calls.
  */
 export function matchByDefaults(group: Group, { call, options }: Call): Loaded | undefined {
   let current
@@ -28,7 +28,8 @@ export function matchByDefaults(group: Group, { call, options }: Call): Loaded |
     if (record.digest === call.digest) return undefined
     if (!record.input || (startsExecution(call.kind) && (record.childKey ?? '') !== (call.key ?? ''))) continue
     current ??= parse(call.input)
-    if (firstDifference(argumentsOf(record), current, options.declaration?.(), '') === undefined) return record
+    const isEqual = firstDifference(argumentsOf(record), current, options.declaration?.(), '') === undefined
+    if (isEqual && !group.isSeparate(record, call.digest)) return record
   }
   return undefined
 }

@@ -523,6 +523,7 @@ export class Machine {
     const record = wrong ? replaceRecord(slot, wrong, fields) : fields
     call.ref = ref
     if (this.cancellation.interrupts(slot)) call.interrupted = true
+    if (this.matcher.hasNewField && causesWork(kind)) call.afterNewField = true
     this.orphans.delete(slot)
     this.bind(slot, record)
     if (++this.size > maxRecords) {

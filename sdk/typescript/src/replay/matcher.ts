@@ -25,6 +25,8 @@ export class Matcher {
   highest = 0
   /** The run has made a new call that is not instant. */
   addedCall = false
+  /** A call has used a record that lacks an optional field. */
+  hasNewField = false
   /** The ordered record that was used last. */
   private cursor: Loaded | undefined
   /** The ids of the callback handles that this run has created. */
@@ -68,6 +70,7 @@ export class Matcher {
     if (extended && older(same, extended) === extended) {
       same = extended
       same.digest = call.digest // The later checks treat the record as equal.
+      this.hasNewField = true
     }
     if (wrong && !taken && same?.digest !== call.digest) {
       slot.corrects = true

@@ -97,6 +97,18 @@ export class Group extends RecordList {
   private byDigest: Map<bigint, RecordList> | undefined
   private byKey: Map<string, RecordList> | undefined
   private bySignature: Map<string, RecordList> | undefined
+  /** The highest place of each digest without afterNewField. */
+  private lastPlain: Map<bigint, number> | undefined
+
+  /**
+   * Reports whether a run has recorded a call with the digest after the record, although it had matched nothing by
+   * defaults. That code made both calls, so a call with this digest is not a newer form of the record.
+   */
+  isSeparate({ place }: Loaded, digest: bigint): boolean {
+    // A match by defaults changes the digest of its record, so this must come first.
+    this.lastPlain ??= new Map(this.records.filter((r) => !r.afterNewField).map((r) => [r.digest, r.place]))
+    return (this.lastPlain.get(digest) ?? 0) > place
+  }
 
   /** Returns the unused record that has the call's key or arguments. It is out of reach only if no other one fits. */
   find(call: Identified, reach?: Reach): Loaded | undefined {

@@ -2282,7 +2282,10 @@ type NewCall struct {
 	// SIGNAL, CALLBACK, under the rules V0_6: the declaration of the payload's type, as in PayloadFields.
 	Fields string `protobuf:"bytes,77,opt,name=fields,proto3" json:"fields,omitempty"`
 	// STEP, TASK, under the rules V0_6: the call has no effect, so its outcome is never unknown.
-	ReadOnly      bool `protobuf:"varint,78,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
+	ReadOnly bool `protobuf:"varint,78,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
+	// For an effect or a registration under the rules V0_6: an earlier call of this run has used a record that lacks
+	// an optional field; see docs/internals/renamed-fields.md.
+	AfterNewField bool `protobuf:"varint,79,opt,name=after_new_field,json=afterNewField,proto3" json:"after_new_field,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2562,6 +2565,13 @@ func (x *NewCall) GetReadOnly() bool {
 	return false
 }
 
+func (x *NewCall) GetAfterNewField() bool {
+	if x != nil {
+		return x.AfterNewField
+	}
+	return false
+}
+
 // RecordedCall is the current state of a call.
 type RecordedCall struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2644,7 +2654,9 @@ type RecordedCall struct {
 	EarlierError string `protobuf:"bytes,83,opt,name=earlier_error,json=earlierError,proto3" json:"earlier_error,omitempty"`
 	// VALUE: a retried failure may have prevented the next call of its branch, so a replay finds the value by its path.
 	// It is never set together with after_failure.
-	Orphaned      bool `protobuf:"varint,84,opt,name=orphaned,proto3" json:"orphaned,omitempty"`
+	Orphaned bool `protobuf:"varint,84,opt,name=orphaned,proto3" json:"orphaned,omitempty"`
+	// As in NewCall.
+	AfterNewField bool `protobuf:"varint,85,opt,name=after_new_field,json=afterNewField,proto3" json:"after_new_field,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2955,6 +2967,13 @@ func (x *RecordedCall) GetEarlierError() string {
 func (x *RecordedCall) GetOrphaned() bool {
 	if x != nil {
 		return x.Orphaned
+	}
+	return false
+}
+
+func (x *RecordedCall) GetAfterNewField() bool {
+	if x != nil {
+		return x.AfterNewField
 	}
 	return false
 }
@@ -4218,7 +4237,7 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x06inputs\x18\x04 \x01(\bR\x06inputs\"_\n" +
 	"\x11ListCallsResponse\x12.\n" +
 	"\ajournal\x18\x01 \x01(\v2\x14.pawl.api.v1.JournalR\ajournal\x12\x1a\n" +
-	"\bposition\x18\x02 \x01(\tR\bposition\"\xd7\b\n" +
+	"\bposition\x18\x02 \x01(\tR\bposition\"\xff\b\n" +
 	"\aNewCall\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12)\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x15.pawl.api.v1.CallKindR\x04kind\x12\x12\n" +
@@ -4257,11 +4276,12 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\fraise_errors\x18K \x01(\bR\vraiseErrors\x12\x1a\n" +
 	"\blocation\x18L \x01(\tR\blocation\x12\x16\n" +
 	"\x06fields\x18M \x01(\tR\x06fields\x12\x1b\n" +
-	"\tread_only\x18N \x01(\bR\breadOnly\"6\n" +
+	"\tread_only\x18N \x01(\bR\breadOnly\x12&\n" +
+	"\x0fafter_new_field\x18O \x01(\bR\rafterNewField\"6\n" +
 	"\vKeyConflict\x12\b\n" +
 	"\x04JOIN\x10\x00\x12\b\n" +
 	"\x04FAIL\x10\x01\x12\x13\n" +
-	"\x0fFAIL_IF_RUNNING\x10\x02\"\xba\n" +
+	"\x0fFAIL_IF_RUNNING\x10\x02\"\xe2\n" +
 	"\n" +
 	"\fRecordedCall\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x10\n" +
@@ -4305,7 +4325,8 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x12argument_histories\x18Q \x01(\tR\x11argumentHistories\x12!\n" +
 	"\fnot_happened\x18R \x01(\bR\vnotHappened\x12#\n" +
 	"\rearlier_error\x18S \x01(\tR\fearlierError\x12\x1a\n" +
-	"\borphaned\x18T \x01(\bR\borphaned\"X\n" +
+	"\borphaned\x18T \x01(\bR\borphaned\x12&\n" +
+	"\x0fafter_new_field\x18U \x01(\bR\rafterNewField\"X\n" +
 	"\aOutcome\x12\b\n" +
 	"\x04OPEN\x10\x00\x12\r\n" +
 	"\tCOMPLETED\x10\x01\x12\n" +

@@ -2,7 +2,7 @@
 
 import json
 from collections import deque
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from decimal import Decimal
 from functools import lru_cache
 from itertools import islice, repeat
@@ -28,7 +28,7 @@ class Parameters(dict[str, Any]):
         self.defaults = defaults
 
 
-def match_by_defaults(records: deque[Record], call: Call) -> Record | None:
+def match_by_defaults(records: deque[Record], call: Call, is_separate: Callable[[Record, int], bool]) -> Record | None:
     """Returns the oldest unused record that equals the call, except for fields that hold their defaults in the call."""
     assert call.with_defaults is not None
     current, arguments = None, call.with_defaults(call.arguments)
@@ -43,7 +43,7 @@ def match_by_defaults(records: deque[Record], call: Call) -> Record | None:
         recorded = _recorded_input(record)
         if call.kind == SEND and recorded == current:  # Only the digest shows that the signal has another key.
             continue
-        if _difference(recorded, current, arguments, "") is not None:
+        if _difference(recorded, current, arguments, "") is not None or is_separate(record, call.digest):
             continue
         # A Refund is not a Charge that has gained an optional field. Only the target's types show what a record held.
         classes = _classes(_decoded(call, call.input))

@@ -436,6 +436,8 @@ class Machine:
         if self.strict and call.strict and not read_only and (earlier := self._repeats.unknown_equal(call)):
             self.refuse_to_guess(ambiguous_repeat(call, earlier, self.forward_only))
             return
+        if self.matcher.has_new_field:
+            call.after_new_field = call.kind in EFFECTS or call.kind == COMPENSATION
         if call.replaces and call.kind in KEYED:
             self.matcher.name_correction(call)
         else:

@@ -84,6 +84,16 @@ class _Group:
         self.records: deque[Record] = deque()
         self.taken: dict[int, Record] = {}  # records that went to a call with other arguments
         self._by_digest: dict[int, list[Record]] | None = None  # newest first
+        self._last_plain: dict[int, int] | None = None  # the highest id of each digest without after_new_field
+
+    def is_separate(self, record: Record, digest: int) -> bool:
+        """Reports whether a run that had matched nothing by defaults has recorded the digest after the record.
+
+        That code made both calls, so a call with this digest is not a newer form of the record.
+        """
+        if self._last_plain is None:  # A match by defaults changes the digest of its record, so this must come first.
+            self._last_plain = {other.digest: other.id for other in self.records if not other.after_new_field}
+        return self._last_plain.get(digest, 0) > record.id
 
     def with_digest(self, digest: int) -> Record | None:
         oldest = first_unused(self.records)
@@ -101,6 +111,7 @@ class _Group:
 
 class Matcher:
     exact_state = False  # A warning about the state of an entity is a stall.
+    has_new_field = False  # A call has used a record that lacks an optional field.
     has_inputs = True  # The records were read with their arguments.
     needs_inputs = False  # The run has stopped, because it must be repeated with those arguments.
 
@@ -336,7 +347,10 @@ class Matcher:
             if oldest.digest != call.digest and not self.has_inputs:
                 self.needs_inputs = True
                 raise Stall("the function must be replayed with the recorded arguments")
-            found = older(found, oldest if oldest.digest == call.digest else match_by_defaults(group.records, call))
+            equal = (
+                oldest if oldest.digest == call.digest else match_by_defaults(group.records, call, group.is_separate)
+            )
+            found = older(found, equal)
         return None if found is None or found.digest == call.digest else found
 
     def _match_with_digest(self, call: Call, recorded: int) -> Record | None:
@@ -349,6 +363,7 @@ class Matcher:
             call.digest, call.with_defaults = own
         if record is not None and record.digest == recorded:
             record.digest = call.digest  # Later checks treat the record as equal.
+            self.has_new_field = True
         return record
 
     def _fits_by_place(self, call: Call, record: Record) -> bool:

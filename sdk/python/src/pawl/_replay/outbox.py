@@ -126,6 +126,8 @@ def _add(report: AdvanceReport, call: Call) -> None:
         message.raise_errors = True
     if call.read_only and call.kind != COMPENSATION:
         message.read_only = True
+    if call.after_new_field:
+        message.after_new_field = True
     if call.location:
         message.location = call.location
     if call.fields:

@@ -122,6 +122,7 @@ class Call:
     ref_tag: str = ""  # ends the reference name of a new call; matching ignores it
     raise_errors: bool = False
     read_only: bool = False
+    after_new_field: bool = False
     location: str = ""  # the application's source line
     fields: str = ""  # the declaration of the type of a signal or a callback
     foreign: bool = False  # Another program declares the result, so the caller's type may be a partial model.
@@ -190,13 +191,14 @@ class Record:
     child_key: str = ""
     not_happened: bool = False  # An operator has recorded that the step had no effect.
     earlier_error: str = ""
+    after_new_field: bool = False
 
     @classmethod
     def load(cls, call: pb.RecordedCall) -> Record:
         record = cls(call.ref, call.kind, call.name, call.digest, call.compensation, call.id)
         record.take_result(call)
         record.compensated_by, record.changed_arguments = call.compensated_by, call.changed_arguments
-        record.strict, record.retried = call.strict, call.retried
+        record.strict, record.retried, record.after_new_field = call.strict, call.retried, call.after_new_field
         if text := call.input:
             record.input, record.child_key = text, call.child_key
         if record.kind in KEYED:

@@ -351,7 +351,7 @@ class ListCallsResponse(_message.Message):
     def __init__(self, journal: _Optional[_Union[Journal, _Mapping]] = ..., position: _Optional[str] = ...) -> None: ...
 
 class NewCall(_message.Message):
-    __slots__ = ("ref", "kind", "name", "digest", "input", "local", "compensation", "version", "millis", "until", "shielded", "compensated_by", "interrupted", "replaces", "key", "domain", "request", "rejects", "child", "validated", "inline", "branch", "branch_known", "joined", "seen_failure", "handler", "strict", "repeats", "conflict", "may_repeat", "moved_value", "raise_errors", "location", "fields", "read_only")
+    __slots__ = ("ref", "kind", "name", "digest", "input", "local", "compensation", "version", "millis", "until", "shielded", "compensated_by", "interrupted", "replaces", "key", "domain", "request", "rejects", "child", "validated", "inline", "branch", "branch_known", "joined", "seen_failure", "handler", "strict", "repeats", "conflict", "may_repeat", "moved_value", "raise_errors", "location", "fields", "read_only", "after_new_field")
     class KeyConflict(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         JOIN: _ClassVar[NewCall.KeyConflict]
@@ -395,6 +395,7 @@ class NewCall(_message.Message):
     LOCATION_FIELD_NUMBER: _ClassVar[int]
     FIELDS_FIELD_NUMBER: _ClassVar[int]
     READ_ONLY_FIELD_NUMBER: _ClassVar[int]
+    AFTER_NEW_FIELD_FIELD_NUMBER: _ClassVar[int]
     ref: str
     kind: CallKind
     name: str
@@ -430,10 +431,11 @@ class NewCall(_message.Message):
     location: str
     fields: str
     read_only: bool
-    def __init__(self, ref: _Optional[str] = ..., kind: _Optional[_Union[CallKind, str]] = ..., name: _Optional[str] = ..., digest: _Optional[int] = ..., input: _Optional[str] = ..., local: bool = ..., compensation: bool = ..., version: _Optional[int] = ..., millis: _Optional[int] = ..., until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., shielded: bool = ..., compensated_by: _Optional[str] = ..., interrupted: bool = ..., replaces: _Optional[str] = ..., key: _Optional[str] = ..., domain: _Optional[str] = ..., request: _Optional[str] = ..., rejects: bool = ..., child: bool = ..., validated: bool = ..., inline: bool = ..., branch: _Optional[_Iterable[_Union[_call_pb2.BranchLevel, _Mapping]]] = ..., branch_known: bool = ..., joined: bool = ..., seen_failure: _Optional[int] = ..., handler: bool = ..., strict: bool = ..., repeats: _Optional[str] = ..., conflict: _Optional[_Union[NewCall.KeyConflict, str]] = ..., may_repeat: _Optional[str] = ..., moved_value: bool = ..., raise_errors: bool = ..., location: _Optional[str] = ..., fields: _Optional[str] = ..., read_only: bool = ...) -> None: ...
+    after_new_field: bool
+    def __init__(self, ref: _Optional[str] = ..., kind: _Optional[_Union[CallKind, str]] = ..., name: _Optional[str] = ..., digest: _Optional[int] = ..., input: _Optional[str] = ..., local: bool = ..., compensation: bool = ..., version: _Optional[int] = ..., millis: _Optional[int] = ..., until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., shielded: bool = ..., compensated_by: _Optional[str] = ..., interrupted: bool = ..., replaces: _Optional[str] = ..., key: _Optional[str] = ..., domain: _Optional[str] = ..., request: _Optional[str] = ..., rejects: bool = ..., child: bool = ..., validated: bool = ..., inline: bool = ..., branch: _Optional[_Iterable[_Union[_call_pb2.BranchLevel, _Mapping]]] = ..., branch_known: bool = ..., joined: bool = ..., seen_failure: _Optional[int] = ..., handler: bool = ..., strict: bool = ..., repeats: _Optional[str] = ..., conflict: _Optional[_Union[NewCall.KeyConflict, str]] = ..., may_repeat: _Optional[str] = ..., moved_value: bool = ..., raise_errors: bool = ..., location: _Optional[str] = ..., fields: _Optional[str] = ..., read_only: bool = ..., after_new_field: bool = ...) -> None: ...
 
 class RecordedCall(_message.Message):
-    __slots__ = ("id", "ref", "kind", "name", "digest", "outcome", "entry", "output", "reason", "compensation", "compensated_by", "changed_arguments", "cleanup", "request", "unvalidated", "inline", "branch", "strict", "key", "unknown_outcome", "retried", "after_failure", "handler", "refused", "held", "undecided", "same_as", "arrival", "deliver_at", "overtaken", "ended_millis", "clock_millis", "result_history", "keeps_signal", "input", "child_key", "argument_histories", "not_happened", "earlier_error", "orphaned")
+    __slots__ = ("id", "ref", "kind", "name", "digest", "outcome", "entry", "output", "reason", "compensation", "compensated_by", "changed_arguments", "cleanup", "request", "unvalidated", "inline", "branch", "strict", "key", "unknown_outcome", "retried", "after_failure", "handler", "refused", "held", "undecided", "same_as", "arrival", "deliver_at", "overtaken", "ended_millis", "clock_millis", "result_history", "keeps_signal", "input", "child_key", "argument_histories", "not_happened", "earlier_error", "orphaned", "after_new_field")
     class Outcome(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         OPEN: _ClassVar[RecordedCall.Outcome]
@@ -488,6 +490,7 @@ class RecordedCall(_message.Message):
     NOT_HAPPENED_FIELD_NUMBER: _ClassVar[int]
     EARLIER_ERROR_FIELD_NUMBER: _ClassVar[int]
     ORPHANED_FIELD_NUMBER: _ClassVar[int]
+    AFTER_NEW_FIELD_FIELD_NUMBER: _ClassVar[int]
     id: int
     ref: str
     kind: CallKind
@@ -528,7 +531,8 @@ class RecordedCall(_message.Message):
     not_happened: bool
     earlier_error: str
     orphaned: bool
-    def __init__(self, id: _Optional[int] = ..., ref: _Optional[str] = ..., kind: _Optional[_Union[CallKind, str]] = ..., name: _Optional[str] = ..., digest: _Optional[int] = ..., outcome: _Optional[_Union[RecordedCall.Outcome, str]] = ..., entry: _Optional[int] = ..., output: _Optional[str] = ..., reason: _Optional[str] = ..., compensation: bool = ..., compensated_by: _Optional[str] = ..., changed_arguments: bool = ..., cleanup: bool = ..., request: _Optional[str] = ..., unvalidated: bool = ..., inline: bool = ..., branch: _Optional[_Iterable[_Union[_call_pb2.BranchLevel, _Mapping]]] = ..., strict: bool = ..., key: _Optional[str] = ..., unknown_outcome: bool = ..., retried: bool = ..., after_failure: bool = ..., handler: bool = ..., refused: bool = ..., held: bool = ..., undecided: bool = ..., same_as: _Optional[str] = ..., arrival: _Optional[int] = ..., deliver_at: _Optional[int] = ..., overtaken: bool = ..., ended_millis: _Optional[int] = ..., clock_millis: _Optional[int] = ..., result_history: _Optional[str] = ..., keeps_signal: bool = ..., input: _Optional[str] = ..., child_key: _Optional[str] = ..., argument_histories: _Optional[str] = ..., not_happened: bool = ..., earlier_error: _Optional[str] = ..., orphaned: bool = ...) -> None: ...
+    after_new_field: bool
+    def __init__(self, id: _Optional[int] = ..., ref: _Optional[str] = ..., kind: _Optional[_Union[CallKind, str]] = ..., name: _Optional[str] = ..., digest: _Optional[int] = ..., outcome: _Optional[_Union[RecordedCall.Outcome, str]] = ..., entry: _Optional[int] = ..., output: _Optional[str] = ..., reason: _Optional[str] = ..., compensation: bool = ..., compensated_by: _Optional[str] = ..., changed_arguments: bool = ..., cleanup: bool = ..., request: _Optional[str] = ..., unvalidated: bool = ..., inline: bool = ..., branch: _Optional[_Iterable[_Union[_call_pb2.BranchLevel, _Mapping]]] = ..., strict: bool = ..., key: _Optional[str] = ..., unknown_outcome: bool = ..., retried: bool = ..., after_failure: bool = ..., handler: bool = ..., refused: bool = ..., held: bool = ..., undecided: bool = ..., same_as: _Optional[str] = ..., arrival: _Optional[int] = ..., deliver_at: _Optional[int] = ..., overtaken: bool = ..., ended_millis: _Optional[int] = ..., clock_millis: _Optional[int] = ..., result_history: _Optional[str] = ..., keeps_signal: bool = ..., input: _Optional[str] = ..., child_key: _Optional[str] = ..., argument_histories: _Optional[str] = ..., not_happened: bool = ..., earlier_error: _Optional[str] = ..., orphaned: bool = ..., after_new_field: bool = ...) -> None: ...
 
 class Journal(_message.Message):
     __slots__ = ("task_id", "entries", "calls", "next", "caller", "rules", "code_order", "began_millis", "field_origins")
