@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"slices"
 	"testing"
 	"time"
@@ -92,10 +93,13 @@ func (s *site) untilLastingStall(e *pawl.Execution[int]) {
 // A program is known by its first function, so these deployments look like a second program at their registration.
 func TestNewArgumentIsProtectedIfADeploymentChangesItsFunctions(t *testing.T) {
 	t.Parallel()
+	refund := pawl.NewStep("refund_quote", func(context.Context, int) (int, error) { return 0, nil })
 	for name, x := range map[string]struct{ old, next []pawl.Declaration }{
 		"added":   {[]pawl.Declaration{idle("bank")}, []pawl.Declaration{idle("audit"), idle("bank")}},
 		"removed": {[]pawl.Declaration{idle("audit"), idle("bank")}, []pawl.Declaration{idle("bank")}},
 		"renamed": {[]pawl.Declaration{idle("audit"), idle("bank")}, []pawl.Declaration{idle("audits"), idle("bank")}},
+		"first":   {[]pawl.Declaration{refund}, []pawl.Declaration{idle("bank"), refund}},
+		"all":     {[]pawl.Declaration{idle("bank"), refund}, []pawl.Declaration{idle("banking"), refund}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t, 1)

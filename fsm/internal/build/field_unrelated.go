@@ -3,6 +3,7 @@ package build
 import (
 	"slices"
 
+	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/internal/fields"
 	"github.com/pawlhq/pawl/fsm/internal/state"
 )
@@ -51,35 +52,51 @@ func unrelatedFields(s *state.State, step, caller string) []string {
 	return unrelated
 }
 
-// isUnrelatedProgram reports whether the recorded programs prove that a declarer of a step is neither its caller nor its
+// isUnrelatedProgram reports whether the recorded programs show that a declarer of a step is neither its caller nor its
 // owner, nor a deployment of another declarer. A program is known by its first function, which a deployment can change.
 func isUnrelatedProgram(s *state.State, h state.FieldHistory, program, step, caller string) bool {
-	own, owner := functionsBeside(s, []string{program}), QueueOwner(s, step)
-	isOwners := func(name string) bool { return owner != "" && s.OwnerOf(state.CodeName{Name: name}) == owner }
-	if len(own) == 0 || slices.Contains(own, caller) || slices.ContainsFunc(own, isOwners) {
+	functions, steps := namesBeside(s, []string{program})
+	owner := QueueOwner(s, step)
+	belongsToOwner := func(name string) bool { return owner != "" && s.OwnerOf(state.CodeName{Name: name}) == owner }
+	if len(functions) == 0 || slices.Contains(functions, caller) || slices.ContainsFunc(functions, belongsToOwner) {
 		return false
 	}
-	related := functionsBeside(s, own)
-	return !slices.ContainsFunc(h.Current, func(x state.ProgramFields) bool { return x.Program != program && slices.Contains(related, x.Program) })
+	related, _ := namesBeside(s, functions)
+	if slices.ContainsFunc(h.Current, func(x state.ProgramFields) bool { return x.Program != program && slices.Contains(related, x.Program) }) {
+		return false
+	}
+	// A deployment may have no function in common with its predecessor. Several equal step names are no coincidence.
+	for _, p := range s.Programs.All() {
+		if !p.InDomain && len(p.Steps) > 1 && ProgramHas(&p.Program, state.CodeName{Name: step, Step: true}) &&
+			!hasAnyFunction(&p.Program, related) && len(without(p.Steps, steps)) == 0 {
+			return false
+		}
+	}
+	return true
 }
 
-// functionsBeside returns the sorted functions of all recorded programs that have no domain, and that have one of the
-// functions in the sorted list names.
-func functionsBeside(s *state.State, names []string) (found []string) {
-	isListed := func(queue string) bool {
-		_, listed := slices.BinarySearch(names, FunctionName(queue))
-		return listed
-	}
+// namesBeside returns the functions and the steps of the recorded programs that have no domain, and that have one of the
+// given functions. All three lists are sorted.
+func namesBeside(s *state.State, names []string) (functions, steps []string) {
 	for _, p := range s.Programs.All() {
 		if len(p.Functions) == 0 {
 			break
 		}
-		if !p.InDomain && slices.ContainsFunc(p.Functions, isListed) {
+		if !p.InDomain && hasAnyFunction(&p.Program, names) {
 			for _, queue := range p.Functions {
-				found = append(found, FunctionName(queue))
+				functions = append(functions, FunctionName(queue))
 			}
+			steps = append(steps, p.Steps...)
 		}
 	}
-	slices.Sort(found)
-	return slices.Compact(found)
+	slices.Sort(functions)
+	slices.Sort(steps)
+	return slices.Compact(functions), slices.Compact(steps)
+}
+
+func hasAnyFunction(p *command.Program, sorted []string) bool {
+	return slices.ContainsFunc(p.Functions, func(queue string) bool {
+		_, found := slices.BinarySearch(sorted, FunctionName(queue))
+		return found
+	})
 }
