@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/pawlhq/pawl/fsm"
 )
@@ -36,6 +37,7 @@ func (r *rig) parkAs(ctx context.Context, owner string, credit int, queue fsm.Qu
 // reclaimed reports that a stream holds no leases, and returns the number of leases that are released.
 func (r *rig) reclaimed(id fsm.StreamID, v fsm.View) (n int) {
 	r.s.Held(map[fsm.StreamID][]fsm.Lease{id: nil}, v)
+	time.Sleep(extendPause) // The scheduler may release the first lease alone, and the others after its pause.
 	synctest.Wait()
 	for _, tick := range r.takeTicks() {
 		n += len(tick.cs)
