@@ -194,6 +194,7 @@ func (m *Machine) revoke(r *record) bool {
 	}
 	f.byPlace, r.group.taken[r.Digest] = false, r.group.taken[r.Digest][1:]
 	m.add(f)
+	m.restoreOrder()
 	m.noteAdded(f.call, r)
 	return true
 }

@@ -26,6 +26,14 @@ type operation struct {
 	drop, interrupt *record
 }
 
+// restoreOrder moves the last queued call before those that the code has made later. A replay compares the places of values
+// and calls, so it needs the records in that order.
+func (m *Machine) restoreOrder() {
+	for i := len(m.outbox) - 1; i > 0 && m.outbox[i-1].future != nil && m.outbox[i-1].future.serial > m.outbox[i].future.serial; i-- {
+		m.outbox[i-1], m.outbox[i] = m.outbox[i], m.outbox[i-1]
+	}
+}
+
 // Pending reports whether Take has something to send.
 func (m *Machine) Pending() bool { return len(m.outbox) > 0 || m.end != nil || m.notesDue }
 

@@ -166,6 +166,15 @@ func TestRerunOfAParallelCallMakesOnlyThatCall(t *testing.T) {
 	}
 }
 
+func TestCallThatLosesItsRecordKeepsItsPlace(t *testing.T) {
+	bubble(t, func(t *testing.T, e *execution) {
+		const script = "&!a:1 &!b &!a:2 go"
+		e.runToSignal(script)
+		e.calls = slices.DeleteFunc(e.calls, func(c *apiv1.RecordedCall) bool { return c.Ref == "a" || c.Ref == "b" })
+		e.want(e.start(e.script(script)), "a__3 b")
+	})
+}
+
 func TestCancellationWhosePushWasLostIsRead(t *testing.T) {
 	bubble(t, func(t *testing.T, e *execution) {
 		e.start(e.script("a b c"))

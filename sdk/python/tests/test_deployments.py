@@ -106,6 +106,12 @@ def test_a_rerun_of_one_parallel_call_repeats_only_that_call():
     assert run.run().end("a__3", "one").run().returned(["one", "two"])
 
 
+def test_a_call_that_loses_its_record_keeps_its_place():
+    run = Execution(lambda: pawl.each(lambda item: item(), [partial(strict, 1), b, partial(strict, 2)]))
+    del run.records["a"], run.records["b"]
+    assert list(run.run().records) == ["a__2", "a__3", "b"]
+
+
 def test_a_step_is_undone_once_when_its_compensation_moves_into_the_declaration_and_back():
     run = until_signal(lambda: [pawl.compensate(undo, a(1)), go()]).run(lambda: [declaring(1), go()])
     assert run.ending and len(run.records) == 3

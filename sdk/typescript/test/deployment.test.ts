@@ -170,3 +170,10 @@ test('reordered callbacks stall instead of swapping their answers', async () => 
   assert.equal(await story.replay(), '')
   assert.match(await story.replay(() => Promise.all(['legal', 'boss'].map(ask))), /^stall: .*another recipient/)
 })
+
+test('a call that loses its record after a rerun keeps its place', async () => {
+  const story = new Story(script('&!a:1 &!b !a:2'))
+  assert.equal(await story.replay(), 'a b a__2')
+  story.records.splice(0, 2)
+  assert.equal(await story.replay(), 'a__3 b')
+})

@@ -495,6 +495,7 @@ export class Machine {
       if (record.outcome === Outcome.DROPPED) this.orphans.add(slot)
       if (revoked) {
         this.add(revoked)
+        this.outbox.restoreOrder()
         this.matcher.added(revoked.call, record)
       } else if (record.entry > 0) {
         this.journal.push(record)

@@ -68,6 +68,18 @@ export class Outbox {
     this.operations.push({ type: 'call', call, record })
   }
 
+  /**
+   * Moves the last queued call before those that the code has made later. A replay compares the places of values and
+   * calls, so it needs the records in that order.
+   */
+  restoreOrder(): void {
+    const serialOf = (operation?: Operation) => (operation?.type === 'call' && operation.record.slot?.serial) || 0
+    const serial = serialOf(this.operations.at(-1))
+    let index = this.operations.length - 1
+    while (serial > 0 && serialOf(this.operations[index - 1]) > serial) index--
+    this.operations.splice(index, 0, ...this.operations.splice(-1))
+  }
+
   /** Queues a drop. If the call of before is still queued, the drop precedes it. */
   drop(record: CallRecord, before?: CallRecord): void {
     const { operations } = this

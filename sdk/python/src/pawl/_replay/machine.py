@@ -26,7 +26,7 @@ from pawl._replay.failures import (
 )
 from pawl._replay.journal import Journal
 from pawl._replay.matcher import Matcher
-from pawl._replay.outbox import Ending, Queue, before_stall, newest_first
+from pawl._replay.outbox import Ending, Queue, before_stall, newest_first, restore_order
 from pawl._replay.records import (
     AGAIN,
     CALLBACK,
@@ -402,6 +402,7 @@ class Machine:
         return promise
 
     def _bind(self, call: Call, last_effect: Promise | None = None) -> Promise:
+        call.serial = self._serial
         promise = Promise(call, self.matcher.match(call))
         if (record := promise.record) is None:
             self._make_new(promise, call, last_effect)
@@ -414,6 +415,7 @@ class Machine:
         if (revoked := record.future) is not None and revoked.call is not None:
             self.orphans = [orphan for orphan in self.orphans if orphan is not revoked]
             self._make_new(revoked, revoked.call)
+            restore_order(self.outbox, revoked.call)
         elif record.entry:
             heappush(self.journal.results, (record.deliver_at or record.entry, record))
         record.future = promise

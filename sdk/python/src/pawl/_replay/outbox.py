@@ -105,6 +105,19 @@ def before_stall(queue: Queue) -> Queue:
     return deque([*calls, *(item for item in queue if isinstance(item, CallNote) and item.kind != CallNote.REACHED)])
 
 
+def restore_order(queue: Queue, call: Call) -> None:
+    """Moves a call that has just been queued before those that the code has made later.
+
+    A replay compares the places of values and calls, so it needs the records in that order.
+    """
+    if not queue or queue[-1] is not call:  # The run has stalled instead.
+        return
+    later = [queue.pop()]
+    while queue and (isinstance(last := queue[-1], CallNote) or (isinstance(last, Call) and last.serial > call.serial)):
+        later.append(queue.pop())
+    queue.extend([call, *reversed(later[1:])])
+
+
 def _add(report: AdvanceReport, call: Call) -> None:
     message = report.calls.add(ref=call.ref, kind=call.kind, name=call.name, digest=call.digest, input=call.input)
     call.queued = False

@@ -123,6 +123,7 @@ class Call:
     raise_errors: bool = False
     read_only: bool = False
     after_new_field: bool = False
+    serial: int = 0  # increases in the order in which the code makes its calls
     location: str = ""  # the application's source line
     fields: str = ""  # the declaration of the type of a signal or a callback
     foreign: bool = False  # Another program declares the result, so the caller's type may be a partial model.
