@@ -38,3 +38,29 @@ func TestRetryMarksTheValuesOfCallsThatTheFailureHasPrevented(t *testing.T) {
 		})
 	}
 }
+
+func TestRerunMarksTheValueBeforeItsCallIfItDeletesAnotherValue(t *testing.T) {
+	for name, x := range map[string]struct {
+		version      command.Version
+		deletesValue bool
+		want         []string
+	}{
+		"no later value": {command.Version20, false, []string{"pay__2 retried"}},
+		"a later value":  {command.Version20, true, []string{"uuid__1 orphaned", "pay__2 retried"}},
+		"an older State": {command.Version19, true, []string{"pay__2 retried"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newCallerRunAt(t, x.version)
+			target := distinctStep("pay", 1)
+			calls := f.record(uuidBefore(target, 1), target, distinctStep("pay", 2))
+			f.finish(calls[1], `{}`)
+			f.finish(calls[2], `{}`)
+			if x.deletesValue {
+				f.record(uuidBefore(target, 2))
+			}
+			f.report(command.AdvanceFunction{Then: command.ThenFail})
+			f.must(f.correction("pay__1", `{"account":2}`))
+			f.wantMarks(x.want...)
+		})
+	}
+}

@@ -61,6 +61,7 @@ var regressionSeeds = []uint64{
 	110700, // the driver: lost replies open the circuit breaker before the outage
 	111560, // the oracle: a rerun from a clean-up call repeats a method that was still running
 	111619, // UUIDs whose calls a failure has prevented, in the second replay after a retry
+	191075, // the UUID before a rerun's call, if concurrent code needs a new one
 
 	498740375417, // the oracle: a retry replaces a JSON child that was terminated between two steps
 }

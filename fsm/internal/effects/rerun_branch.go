@@ -14,6 +14,9 @@ type Selection struct {
 	Compensated bool
 	// MayHaveUndone means that an error handler outside the target's branch has started an effect after an independent one.
 	MayHaveUndone bool
+
+	deletesValue bool // a time, a UUID or a random number is deleted
+	keepsLater   bool // a call after the target is kept
 }
 
 // Select finds the calls that depend on target, either directly or through another deleted call. It withdraws each of the
@@ -77,6 +80,7 @@ func (a *rerunAnalysis) visit(c Call) {
 	follows := a.rerun.follows(c)
 	if !follows || !a.depends(c) {
 		a.keepsEffect = a.keepsEffect || follows && c.startedEffect()
+		a.keepsLater = a.keepsLater || c.ID > a.target.ID
 		if !c.Unstarted {
 			a.failures.noteCall(Call{After: c.After, Branch: c.Branch})
 		}
@@ -84,6 +88,7 @@ func (a *rerunAnalysis) visit(c Call) {
 	}
 	a.set(c.ID, Deleted)
 	a.replaced.add(c.Branch, cmp.Or(a.h.Attempt(c.ID).Entry, a.rerun.Entry))
+	a.deletesValue = a.deletesValue || isOrderedValue(c)
 	b := c.Branch
 	if a.keepsEffect && c.startedEffect() && (b.Joined || b.SeenFailure != 0) && !a.inTargetBranch(c) {
 		a.MayHaveUndone = true

@@ -23,14 +23,38 @@ func (r *Retry) MarkOrphanedValues(h History) {
 		}
 		if !c.Kind.Immediate() {
 			next = c
-		} else if c.Kind == def.CallValue && slices.Contains(orderedValues, c.Name) && !r.anchors(next, c) {
+		} else if isOrderedValue(c) && !r.anchors(next, c) {
 			r.set(c.ID, Orphaned)
 		}
 	}
 }
 
-// orderedValues omits callback.id, which must stay within reach together with its callback.
-var orderedValues = []string{"now", "uuid", "random"}
+// MarkOrphanedValues marks the times, UUIDs and random numbers that directly precede the target of a rerun in a branch.
+//
+// The rerun deletes the call that confirms their position. If the replay asked for a new value before a kept call, it
+// would stall, because the kept value might belong to that request.
+func (x *Selection) MarkOrphanedValues(h History, target Call) {
+	if !x.deletesValue || !x.keepsLater || len(target.Branch.Path) == 0 {
+		return
+	}
+	for c := range h.Descend() {
+		switch {
+		case c.ID >= target.ID:
+		case c.ID == 0 || !c.Kind.Immediate():
+			return
+		case isOrderedValue(c):
+			if c.ID < x.From {
+				x.From, x.Bits = c.ID, append(make([]byte, x.From-c.ID), x.Bits...)
+			}
+			x.set(c.ID, Orphaned)
+		}
+	}
+}
+
+// isOrderedValue is false for callback.id, which must stay within reach together with its callback.
+func isOrderedValue(c Call) bool {
+	return c.Kind == def.CallValue && (c.Name == "now" || c.Name == "uuid" || c.Name == "random")
+}
 
 // anchors reports whether every replay uses the record next directly after the value, which confirms its position.
 // A missing call may have no record at all, because an SDK does not report the calls of a branch that it has canceled.

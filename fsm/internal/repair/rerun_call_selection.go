@@ -27,6 +27,9 @@ func SelectRerun(s *state.State, e *state.Execution, t *state.Task, c *command.R
 	x.MarksBranches = f.Call.Branch.Known && s.Since(rerunsKeepIndependentCalls)
 	if x.MarksBranches && f.Call.Kind != def.CallCallback && !c.AllLater { // Any branch may have sent the URL of a callback.
 		r := x.Facts().Select(flow.HistoryOf(s, e), f.Facts(), unhandledFailures(s, e), c.DiscardMessages || e.UsedModel())
+		if s.Since(repairsMarkOrphanedValues) {
+			r.MarkOrphanedValues(flow.HistoryOf(s, e), f.Facts())
+		}
 		repeats := mayMeanAllLater(s, e, f, c)
 		switch {
 		case r.Compensated, repeats && (e.Status == types.Completed || r.MayHaveUndone || e.StartedFailureWorkflow()):
@@ -111,6 +114,10 @@ func markKeptCall(s *state.State, e *state.Execution, t *state.Task) {
 	if mayBeCleanup(x, f) {
 		f = s.Fragments.Mut(f)
 		f.Call.AfterFailure = true
+	}
+	if x.Marks != nil && x.Marks.Has(f.ID.Serial, effects.Orphaned) {
+		f = s.Fragments.Mut(f)
+		f.Call.Orphaned = true
 	}
 	if len(f.Call.Branch.Path) == 0 || f.ID.Serial < x.ID && !e.Function.UnhandledAfter(x, t) {
 		return

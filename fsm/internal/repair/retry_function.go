@@ -16,8 +16,8 @@ import (
 // may depend on those failures, because the replay may no longer make them. The revival stores the marks, and copies
 // them to the calls in the background.
 
-// retriesMarkOrphanedValues is the State version from which effects.Retry.MarkOrphanedValues applies.
-const retriesMarkOrphanedValues = command.Version20
+// repairsMarkOrphanedValues is the State version from which a retry and a rerun set the mark effects.Orphaned.
+const repairsMarkOrphanedValues = command.Version20
 
 // analyzeRetry returns the decisions of a retry of the finished function e.
 func analyzeRetry(s *state.State, e *state.Execution, c state.RetryChange) effects.Retry {
@@ -38,7 +38,7 @@ func analyzeRetry(s *state.State, e *state.Execution, c state.RetryChange) effec
 		}
 	})
 	r := effects.AnalyzeRetry(flow.HistoryOf(s, e), failures, func(call uint32) bool { return isUnfinishedCall(s, s.NewestAttemptOf(e, call), 0) })
-	if s.Since(retriesMarkOrphanedValues) {
+	if s.Since(repairsMarkOrphanedValues) {
 		r.MarkOrphanedValues(flow.HistoryOf(s, e))
 	}
 	s.Scratch.PlanRows += r.Rows
