@@ -257,6 +257,27 @@ func (e *evidence) resumedHandlers(before, after []call) int {
 	return len(resumed)
 }
 
+// repeatedHandlers counts the payments in concurrent branches that a repair has repeated after their error handlers, except
+// for one. If they fail again, their handlers reuse the recorded results. The first one that throws stops the others, and
+// resumedHandlers cannot see that, because they make no new call.
+func (e *evidence) repeatedHandlers(calls []call) int {
+	repeated := map[string]bool{}
+	for i, c := range calls {
+		id := nodeID(c.Item)
+		isOwnHandler := func(b call) bool {
+			handler := nodeID(b.Item)
+			return b.Item[len(handler):] == c.Item[len(id):] && e.program.inside(id, func(h *node) bool {
+				return h.Op == "handle" && h.Body[0].path(id) != nil && h.Body[1].path(handler) != nil
+			})
+		}
+		isRepeat := slices.ContainsFunc(calls[:i], func(b call) bool { return b.Item == c.Item })
+		if isRepeat && e.program.inside(id, concurrent) && slices.ContainsFunc(calls[:i], isOwnHandler) {
+			repeated[c.Item] = true
+		}
+	}
+	return max(0, len(repeated)-1)
+}
+
 // breakerWasOpen reports whether a recovery may have started before the circuit breaker had closed. A lost reply
 // opens it again.
 func (e *evidence) breakerWasOpen() bool {

@@ -171,7 +171,8 @@ func (r *run) recover(ctx context.Context) bool {
 	if r.taken["recover"] == 0 {
 		r.callsBeforeRecovery = len(r.calls)
 	}
-	allowed := r.allowedRecoveries() + r.resumedHandlers(r.calls[:r.callsBeforeRecovery], r.calls[r.callsBeforeRecovery:])
+	before, after := r.calls[:r.callsBeforeRecovery], r.calls[r.callsBeforeRecovery:]
+	allowed := r.allowedRecoveries() + r.resumedHandlers(before, after) + r.repeatedHandlers(before)
 	if r.taken["recover"] >= allowed && !r.breakerWasOpen() && !r.closeBreaker(ctx) {
 		r.fail(violated("incomplete repair", "the execution has failed again, although the bank accepts all payments"))
 		return false

@@ -3,6 +3,7 @@
 package ledger_test
 
 import (
+	"strings"
 	"testing"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -80,6 +81,27 @@ func TestOnlyAResumedHandlerOfABranchAllowsAnotherRecovery(t *testing.T) {
 		attempt := call{request: request{Item: item}}
 		if got := e.resumedHandlers(before, []call{attempt, attempt}); got != want {
 			t.Errorf("two attempts of %s count as %d resumed handlers, want %d", item, got, want)
+		}
+	}
+}
+
+func TestOnlyPaymentsRepeatedAfterTheirHandlersAllowMoreRecoveries(t *testing.T) {
+	handle := &node{Op: "handle", Body: []*node{seq(&node{Op: "pay", ID: "p1"}), seq(&node{Op: "pay", ID: "p2"})}}
+	for items, want := range map[string]int{
+		"p1_0 p1_1 p2_0 p2_1 p1_0 p1_1": 1,
+		"p1_0 p1_1 p2_0 p2_1 p1_0":      0, // One failure stops no other handler.
+		"p1_0 p1_1 p1_0 p1_1 p2_0 p2_1": 0, // These retries precede the handlers.
+		"p1_0 p1_1 p2_0 p1_0 p1_1":      0, // The second item's handler has not run.
+	} {
+		var calls []call
+		for item := range strings.FieldsSeq(items) {
+			calls = append(calls, call{request: request{Item: item}})
+		}
+		e := &evidence{}
+		for op, want := range map[string]int{"each": want, "loop": 0} {
+			if e.program = seq(&node{Op: op, Body: []*node{handle}}); e.repeatedHandlers(calls) != want {
+				t.Errorf("%s in %s: got %d more recoveries, want %d", items, op, e.repeatedHandlers(calls), want)
+			}
 		}
 	}
 }
