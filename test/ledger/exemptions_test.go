@@ -164,7 +164,20 @@ func (e *evidence) mayBeUnused(p *payment) bool {
 
 // repeatedByCode reports whether code that is neither strict nor keyed repeats a payment, and the execution lists it.
 func (e *evidence) repeatedByCode(p *payment) bool {
-	return !e.strict && !e.keyed && p.Execution == e.root && e.program.inside(p.node.ID, is("repeat")) && e.listedAsUnknown(p)
+	return !e.strict && !e.keyed && p.Execution == e.root && e.program.inside(p.node.ID, is("repeat")) &&
+		(e.listedAsUnknown(p) || e.completedAfterItsRepeat(p))
+}
+
+// completedAfterItsRepeat reports whether the code has repeated a payment while its call was open, and that call has then
+// completed. The loser of a Promise.race keeps running, so the history can show both results instead of an unknown outcome.
+func (e *evidence) completedAfterItsRepeat(p *payment) bool {
+	tasks := e.executions[p.Execution].GetTasks()
+	first := slices.IndexFunc(tasks, func(t *apiv1.Task) bool { return t.Ref == p.Ref && t.Status == apiv1.Task_COMPLETED })
+	return first >= 0 && slices.ContainsFunc(tasks[first+1:], func(t *apiv1.Task) bool {
+		return t.After < tasks[first].Entry && slices.ContainsFunc(e.payments, func(other *payment) bool {
+			return other != p && other.Item == p.Item && other.callID() == callID{p.Execution, t.Ref}
+		})
+	})
 }
 
 // joinedOtherWork reports whether a function that is not strict has joined a child with another input, and shows that.

@@ -106,6 +106,25 @@ func TestOnlyPaymentsRepeatedAfterTheirHandlersAllowMoreRecoveries(t *testing.T)
 	}
 }
 
+func TestOnlyACallThatWasOpenAtItsRepeatExcusesASecondPayment(t *testing.T) {
+	for _, c := range []struct {
+		firstEntry      uint32
+		strict, allowed bool
+	}{{5, false, true}, {2, false, false}, {5, true, false}} {
+		e, pay := failedChild(), &node{Op: "pay", ID: "p2"}
+		e.program, e.strict = &node{Op: "repeat", Body: []*node{seq(pay), seq()}}, c.strict
+		e.executions[e.root].Tasks = []*apiv1.Task{
+			{Ref: "pay", Status: apiv1.Task_COMPLETED, Entry: c.firstEntry},
+			{Ref: "pay__2", Status: apiv1.Task_COMPLETED, After: 2, Entry: 3},
+		}
+		e.apply(request{Item: "p2", Key: "b", Execution: e.root, Ref: "pay"}, pay)
+		e.apply(request{Item: "p2", Key: "c", Execution: e.root, Ref: "pay__2"}, pay)
+		if v := e.checkCount(e.paymentWithKey("c")); (v == nil) != c.allowed {
+			t.Errorf("%+v: got the violation %v", c, v)
+		}
+	}
+}
+
 func TestOnlyTheLoserOfARaceGetsNoResult(t *testing.T) {
 	e := failedChild()
 	e.program = seq(&node{Op: "race", Body: []*node{seq(&node{Op: "pay", ID: "p1"})}}, &node{Op: "pay", ID: "p2"})
