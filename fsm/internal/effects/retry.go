@@ -29,7 +29,7 @@ const (
 	Handler                       // the code need not make the call again
 	Deleted                       // the call is an undispatched part of an error handler, or an unfinished sleep
 	selected
-	Orphaned // the failure may have prevented the call that follows this value
+	Orphaned // the call that follows this value may have been prevented or deleted
 )
 
 // Marks has one Mark for each call id from From on. The zero value marks nothing.

@@ -10,8 +10,8 @@ import (
 // MarkOrphanedValues marks the times, UUIDs and random numbers whose next call the failure has prevented.
 //
 // The retried function records the missing calls after all other records. A later replay would then use a call before
-// an older value, and would stall because the value seems to have moved. SDKs match an orphaned value by its branch
-// instead of its position. The mark AfterFailure would do that too, but would also make the next call a possible repeat.
+// an older value, and would stall because the value seems to have moved. SDKs accept an orphaned value if its own
+// branch has asked for it. With the mark AfterFailure, a deployment that renumbers the branches would get a new value.
 func (r *Retry) MarkOrphanedValues(h History) {
 	if r.oldest == 0 {
 		return

@@ -27,7 +27,7 @@ type RecordedCall struct {
 	// a failure, and Handler that the code need not make it again. A rerun sets the first two as well; see
 	// repair.markKeptCall.
 	Retried, AfterFailure, Handler bool
-	// Orphaned means that a retried failure may have prevented the call that follows this value.
+	// Orphaned means that a retried failure may have prevented the call that follows this value, or a rerun has deleted it.
 	Orphaned bool
 	// Held means that the call runs only after NoteReached.
 	Held bool

@@ -38,7 +38,7 @@ func (m *Machine) loadCandidates() {
 	begun := make(map[string]bool) // the items that have a required record
 	unpaired := make(map[string][]*record)
 	for _, r := range m.loaded {
-		if !r.AfterFailure || r.Orphaned {
+		if !r.AfterFailure {
 			visitItems(r.Branch, func(_, item string) { begun[item] = true })
 			continue
 		}

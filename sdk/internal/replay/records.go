@@ -233,7 +233,6 @@ func (m *Machine) load(calls []*apiv1.RecordedCall) {
 		if c.Undecided { // It has never run, so the code may skip it.
 			c.AfterFailure, c.Handler = true, true
 		}
-		c.AfterFailure = c.AfterFailure || c.Orphaned // Both are matched by their paths.
 		m.retriedInBranch = m.retriedInBranch || c.Retried && len(c.Branch) > 0
 		name := refName(c.Kind, c.Name)
 		if c.Kind != kindCancellation {

@@ -149,6 +149,9 @@ func movedAndChanged(r *record, evidence string) string {
 // verifyValue checks the use of a recorded time, UUID or random number. Only its place identifies such a value.
 func (m *Machine) verifyValue(r *record, later []callSite) string {
 	next := slices.IndexFunc(later, func(s callSite) bool { return s.future.record.ordered() })
+	if r.Orphaned && next >= 0 && later[next].future.record.Kind != kindValue && pathKey(r.future.call.Branch) == pathKey(r.Branch) {
+		return "" // The record of its next call is missing or out of order.
+	}
 	if r.next != nil && (next < 0 || later[next].future.record != r.next) {
 		m.doubtfulValue, r.group.doubtful = r, r
 	}

@@ -200,3 +200,17 @@ func TestLoadedRunDoesNotReuseTheUUIDOfARemovedCall(t *testing.T) {
 		e.want(e.start(e.script("b uuid c:$")), "uuid__2 c")
 	})
 }
+
+func TestOrphanedValueIsConfirmedByAnyCallButAValue(t *testing.T) {
+	for script, want := range map[string]string{
+		"uuid &a:$ uuid &b go": "a uuid__2",
+		"uuid uuid &a:$ &b go": "stall: may belong to it",
+	} {
+		bubble(t, func(t *testing.T, e *execution) {
+			e.runToSignal("uuid &a:$ uuid &b go")
+			e.calls = slices.Delete(e.calls, 1, 3)
+			e.calls[0].Orphaned = true
+			e.want(e.start(e.script(script)), want)
+		})
+	}
+}

@@ -112,6 +112,20 @@ def test_a_call_that_loses_its_record_keeps_its_place():
     assert list(run.run().records) == ["a__2", "a__3", "b"]
 
 
+@pytest.mark.parametrize("adds_uuid", [False, True])
+def test_an_orphaned_value_is_confirmed_by_any_call_but_a_value(adds_uuid):
+    def body():
+        return [pawl.spawn(a, pawl.uuid()), pawl.uuid(), pawl.spawn(b), go()]
+
+    run = Execution(body)
+    del run.records["a"], run.records["uuid__2"]
+    run.records["uuid"].orphaned = True
+    if adds_uuid:
+        assert "added call of pawl.uuid" in run.run(lambda: [pawl.uuid(), body()]).fault
+    else:
+        assert not run.run().fault and list(run.records) == ["uuid", "b", "go", "a", "uuid__2"]
+
+
 def test_a_step_is_undone_once_when_its_compensation_moves_into_the_declaration_and_back():
     run = until_signal(lambda: [pawl.compensate(undo, a(1)), go()]).run(lambda: [declaring(1), go()])
     assert run.ending and len(run.records) == 3

@@ -177,3 +177,13 @@ test('a call that loses its record after a rerun keeps its place', async () => {
   story.records.splice(0, 2)
   assert.equal(await story.replay(), 'a__3 b')
 })
+
+test('an orphaned value is confirmed by any call but a value', async () => {
+  const unchanged = script('uuid &a:$ uuid &b go')
+  const story = new Story(unchanged)
+  await story.replay()
+  story.records.splice(1, 2)
+  Object.assign(story.records[0] ?? {}, { orphaned: true })
+  assert.match(await story.replay(script('uuid uuid &a:$ &b go')), /^stall: .*may belong to it/)
+  assert.equal(await story.replay(unchanged), 'a uuid__2')
+})

@@ -1580,7 +1580,7 @@ export type RecordedCall = Message<"pawl.api.v1.RecordedCall"> & {
   earlierError: string;
 
   /**
-   * VALUE: a retried failure may have prevented the next call of its branch, so a replay finds the value by its path.
+   * VALUE: the next call of its branch may be missing because of a retry or a rerun, so its path confirms the match.
    * It is never set together with after_failure.
    *
    * @generated from field: bool orphaned = 84;

@@ -97,8 +97,8 @@ export class PossibleRepeats {
 
   private findItemStarts(): Map<string, number> {
     const starts = new Map<string, number>()
-    for (const { afterFailure, orphaned, branch = [], place } of this.machine.records.loaded.toReversed()) {
-      if (afterFailure && !orphaned) continue
+    for (const { afterFailure, branch = [], place } of this.machine.records.loaded.toReversed()) {
+      if (afterFailure) continue
       for (const [i, { item }] of branch.entries()) if (item > 0) starts.set(pathKey(branch.slice(0, i + 1)), place)
     }
     return starts
@@ -109,7 +109,7 @@ export class PossibleRepeats {
     const links = new Map<Loaded, Loaded>()
     const nextByPath = new Map<string, Loaded>()
     for (const record of this.machine.records.loaded.toReversed()) {
-      if (!record.afterFailure || record.orphaned) continue
+      if (!record.afterFailure) continue
       const path = pathKey(record.branch)
       const next = nextByPath.get(path)
       if (next) links.set(record, next)

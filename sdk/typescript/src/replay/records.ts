@@ -252,7 +252,6 @@ export class Records {
         continue
       }
       if (call.undecided) call.afterFailure = true // It has never run, so the code may skip it.
-      if (call.orphaned) call.afterFailure = true // Both are matched by their paths.
       const replaced = call.ref.endsWith(againSuffix) ? call.ref.slice(0, -againSuffix.length) : ''
       const index = droppedAt.get(replaced) ?? this.loaded.length
       this.loaded[index] = call as Loaded

@@ -1,5 +1,6 @@
 import { CallKind, CallNote_Kind as Note } from '../gen/function_pb.js'
 import type { Call } from './branch.js'
+import { pathKey } from './branch-path.js'
 import { correctionAdvice } from './corrections.js'
 import { type CallRecord, isEffect, isInstant, startsExecution } from './journal.js'
 import type { Machine } from './machine.js'
@@ -169,6 +170,10 @@ export class Verifier {
     let next
     do next = this.sites[++index]?.slot.record
     while (next && !isOrdered(next))
+    if (record.orphaned && next && next.kind !== CallKind.VALUE) {
+      // The record of its next call is missing or out of order.
+      if (pathKey(slot.call.branch) === pathKey(record.branch)) return undefined
+    }
     if (record.next && next !== record.next) this.doubtfulValue = record.group.doubtful = record
     const user = record.following?.slot
     if (user && !user.byPlace && user.serial > slot.serial) return undefined

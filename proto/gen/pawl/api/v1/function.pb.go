@@ -2652,7 +2652,7 @@ type RecordedCall struct {
 	// CHILD: set if the error is that of an earlier execution with the call's key. The text names that execution,
 	// and the calls that prevent a new attempt.
 	EarlierError string `protobuf:"bytes,83,opt,name=earlier_error,json=earlierError,proto3" json:"earlier_error,omitempty"`
-	// VALUE: a retried failure may have prevented the next call of its branch, so a replay finds the value by its path.
+	// VALUE: the next call of its branch may be missing because of a retry or a rerun, so its path confirms the match.
 	// It is never set together with after_failure.
 	Orphaned bool `protobuf:"varint,84,opt,name=orphaned,proto3" json:"orphaned,omitempty"`
 	// As in NewCall.

@@ -66,7 +66,7 @@ class Order:
     def add(self, call: Call) -> None:
         if not self._records or not is_ordered(call):
             return
-        self._follow_value(None)
+        self._follow_value(call)
         self._added = call.name
         if self._first_added is None and call.kind != VALUE:
             self._first_added = call
@@ -102,9 +102,11 @@ class Order:
     def _skips(self, value: Record) -> bool:
         return value.place + 1 < len(self._records) and self._records[value.place + 1].future is None
 
-    def _follow_value(self, following: Record | None) -> None:
+    def _follow_value(self, following: Record | Call | None) -> None:
         value, self._value = self._value, None
-        if value is None or (following is not None and following.place == value.place + 1):
+        if value is None or (isinstance(following, Record) and following.place == value.place + 1):
+            return
+        if following is not None and following.kind != VALUE and _is_orphan_in_own_branch(value):
             return
         self._doubtful[value.name] = value
         previous = self._records[max(value.place - 1, 0)]
@@ -118,6 +120,11 @@ class Order:
                 self._problem = self._problem or _moved(value)
         elif self.has_passed(value):
             self._passed_by_guess.append(value)
+
+
+def _is_orphan_in_own_branch(value: Record) -> bool:
+    call = value.future.call if value.orphaned and value.future is not None else None
+    return call is not None and call.address == value.address
 
 
 def _moved(value: Record) -> Stall:

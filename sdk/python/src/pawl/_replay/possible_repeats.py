@@ -38,7 +38,7 @@ class PossibleRepeats:
         unpaired: dict[Address, list[Record]] = {}
         for record in records:
             address = record.address
-            if not record.after_failure or record.orphaned:
+            if not record.after_failure:
                 stable.update(address[: depth + 1] for depth in range(len(address)))
                 continue
             if record.kind in EFFECTS:

@@ -176,7 +176,7 @@ class Record:
     retried: bool = False
     after_failure: bool = False
     handler: bool = False
-    orphaned: bool = False  # This value is matched like an after_failure record, but does not depend on the failure.
+    orphaned: bool = False  # The record of the call that follows this value is missing or out of order.
     held: bool = False
     undecided: bool = False
     same_as: str = ""
@@ -207,7 +207,7 @@ class Record:
         if call.after_failure:
             record.after_failure, record.handler = True, call.handler
         elif call.orphaned:
-            record.after_failure = record.orphaned = True
+            record.orphaned = True
         if record.outcome != COMPLETED:
             record.held, record.not_happened = call.held, call.not_happened
             if call.undecided:  # It has never run, so the code may skip it.
