@@ -100,3 +100,51 @@ func TestForwardRoundNeverDropsAnUnknownOutcome(t *testing.T) {
 	f.resolves(lost.Task.String(), command.ResolveHappened)
 	f.ends(command.ThenContinue)
 }
+
+// The provider has never seen the key of a parked repeat. An operator who looked it up would conclude that nothing was paid.
+func TestForwardRepeatWhoseSuppliedResultIsDiscardedKeepsTheKeyOfThePayment(t *testing.T) {
+	for _, calls := range [][]string{{"pay"}, {"pay", "pay__2"}} {
+		t.Run(fmt.Sprint(len(calls), " calls"), func(t *testing.T) {
+			payment := func(ref string) command.Call {
+				c := refundedStep("pay")
+				c.Ref, c.Key = ref, "invoice"
+				return c
+			}
+			f, paid := newDunningRun(t, payment("pay"))
+			want := fmt.Sprint(paid.Key)
+			for i, ref := range calls {
+				if f.makes(payment(ref)); i == 0 {
+					f.resolves(ref, command.ResolveResult)
+				}
+				f.reports(command.AdvanceFunction{Drops: []string{ref}})
+			}
+			for _, c := range f.execution(f.id).Uncertain.Newest {
+				if c.Key != want {
+					t.Errorf("%s is listed with the key %s, want %s", c.Ref, c.Key, want)
+				}
+			}
+			f.ends(command.ThenContinue)
+			f.makes(payment("pay"))
+			f.wantEmptyQueue("pay")
+			f.resolves("pay", command.ResolveResult)
+			f.ends(command.ThenFail)
+			if undo := f.mustPoll("undo"); undo.CompensatedKey != want {
+				t.Errorf("got a refund of %s, want %s", undo.CompensatedKey, want)
+			}
+		})
+	}
+}
+
+func TestForwardRepeatOfASuppliedResultRefundsThePayment(t *testing.T) {
+	payment := refundedStep("pay")
+	payment.Key = "invoice"
+	f, paid := newDunningRun(t, payment)
+	f.makes(payment)
+	f.resolves("pay", command.ResolveResult)
+	payment.Ref = "pay__2"
+	f.makes(payment)
+	f.ends(command.ThenFail)
+	if undo, want := f.mustPoll("undo"), fmt.Sprint(paid.Key); undo.CompensatedKey != want {
+		t.Errorf("got a refund of %s, want %s", undo.CompensatedKey, want)
+	}
+}

@@ -10,6 +10,10 @@ import (
 	"github.com/pawlhq/pawl/fsm/types"
 )
 
+// UnreadResultsKeepTheirKeys is the State version from which a call that has not run, and whose result the code has
+// not read, is listed with the key of the call that has done its work.
+const UnreadResultsKeepTheirKeys = command.Version20
+
 // MarkUncertain counts and lists the call of t, unless it already has this flag. The caller may change e.
 func MarkUncertain(s *state.State, e *state.Execution, t *state.Task, kind state.Uncertainty) {
 	f := s.CallOf(t)
@@ -25,9 +29,17 @@ func UncertainCall(s *state.State, t *state.Task, kind state.Uncertainty) state.
 	f := s.CallOf(t)
 	c := state.UncertainCall{Kind: kind, ID: f.ID.Serial, Ref: t.Ref, Name: f.Call.Name, Key: f.Call.Options().Key}
 	if command.IsStepKind(f.Call.Kind) {
-		c.Key = dispatch.IdempotencyKey(s, t).String()
+		c.Key = ListedKey(s, t)
 	}
 	return c
+}
+
+// ListedKey returns the idempotency key under which an operator can look up the outcome of the call of t.
+func ListedKey(s *state.State, t *state.Task) string {
+	if s.Since(UnreadResultsKeepTheirKeys) {
+		return EffectKey(s, t)
+	}
+	return dispatch.IdempotencyKey(s, t).String()
 }
 
 // ListUncertain counts and lists up to state.MaxListedCalls calls. The caller may change e.
@@ -102,7 +114,8 @@ func FollowsUnansweredAttempt(s *state.State, e *state.Execution, t *state.Task)
 func hasUnseenEffect(s *state.State, e *state.Execution, f *state.Fragment, t *state.Task) bool {
 	d := DispatchFacts(s, e, t)
 	if f.Call.Kind != def.CallChild {
-		return command.IsStepKind(f.Call.Kind) && d.Started && !d.Pure
+		reused := f.Call.Reused && e.ForwardOnly() && s.Since(UnreadResultsKeepTheirKeys) // Its result has unlisted the call that ran.
+		return command.IsStepKind(f.Call.Kind) && (d.Started || reused) && !d.Pure
 	}
 	if f.Call.Options().Forward.ChildUnfinished {
 		return true

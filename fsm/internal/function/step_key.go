@@ -92,6 +92,9 @@ func completedWithKey(s *state.State, e *state.Execution, f *state.Fragment) *st
 // takeResult completes an attempt with the result of done. The caller must be allowed to change t.
 func takeResult(s *state.State, r *state.Run, t, done *state.Task) {
 	s.Fragments.Mut(s.CallOf(t)).Call.Reused = true
+	if key := s.CallOf(done).Call.Options().Forward.EarlierKey; key != "" && s.Since(flow.UnreadResultsKeepTheirKeys) {
+		flow.ChangeForwardCall(s, t, func(x *state.ForwardCall) { x.EarlierKey = key })
+	}
 	s.Spend(done.Output.Size() / state.PayloadUnit)
 	t.Output = state.RawData(done.Output.Given())
 	flow.EmitTask(s, command.TaskCompleted, flow.EndTask(s, r, t, types.TaskStatusCompleted, command.Join("the call did not run, because ", command.Quote(done.Ref), " has completed with its key")))

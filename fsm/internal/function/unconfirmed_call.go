@@ -7,7 +7,6 @@ import (
 	"github.com/pawlhq/pawl/fsm/command"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
-	"github.com/pawlhq/pawl/fsm/internal/dispatch"
 	"github.com/pawlhq/pawl/fsm/internal/effects"
 	"github.com/pawlhq/pawl/fsm/internal/flow"
 	"github.com/pawlhq/pawl/fsm/internal/state"
@@ -114,7 +113,7 @@ func ListUnconfirmed(s *state.State, e *state.Execution) {
 		list = expr.AppendString(append(list, `,{"taskReferenceName":`...), t.Ref)
 		list = expr.AppendString(append(list, `,"taskId":`...), t.ID.String())
 		list = expr.AppendString(append(list, `,"name":`...), f.Call.Name)
-		list = expr.AppendString(append(list, `,"idempotencyKey":`...), dispatch.IdempotencyKey(s, t).String())
+		list = expr.AppendString(append(list, `,"idempotencyKey":`...), flow.ListedKey(s, t))
 		list = append(expr.AppendString(append(list, `,"reason":`...), unconfirmedReason(e, t)), '}')
 	}
 	if len(list) > 0 {
