@@ -2,6 +2,8 @@ package fsm_test
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/pawlhq/pawl/fsm/command"
@@ -103,35 +105,83 @@ func TestForwardRoundNeverDropsAnUnknownOutcome(t *testing.T) {
 
 // The provider has never seen the key of a parked repeat. An operator who looked it up would conclude that nothing was paid.
 func TestForwardRepeatWhoseSuppliedResultIsDiscardedKeepsTheKeyOfThePayment(t *testing.T) {
-	for _, calls := range [][]string{{"pay"}, {"pay", "pay__2"}} {
-		t.Run(fmt.Sprint(len(calls), " calls"), func(t *testing.T) {
-			payment := func(ref string) command.Call {
-				c := refundedStep("pay")
-				c.Ref, c.Key = ref, "invoice"
-				return c
+	f, paid := newDunningRun(t, invoicePayment("pay"))
+	want := fmt.Sprint(paid.Key)
+	f.makes(invoicePayment("pay"))
+	f.resolves("pay", command.ResolveResult)
+	f.reports(command.AdvanceFunction{Drops: []string{"pay"}})
+	f.wantUnknownKeys(want, want) // The payment of the first round is listed until it has a verdict.
+	f.ends(command.ThenContinue)
+	f.makes(invoicePayment("pay"))
+	f.wantEmptyQueue("pay")
+	f.resolves("pay", command.ResolveResult)
+	f.ends(command.ThenFail)
+	if undo := f.mustPoll("undo"); undo.CompensatedKey != want {
+		t.Errorf("got a refund of %s, want %s", undo.CompensatedKey, want)
+	}
+}
+
+// Release 0.6.0 runs the payment of the next round, which may be intended, so the execution only warns.
+func TestForwardRoundWarnsOfAReusedResultThatTheCodeHasNotRead(t *testing.T) {
+	for name, x := range map[string]struct {
+		supplied bool
+		reads    []bool // whether the code reads the result of each call after the first
+	}{
+		"one reuse": {false, []bool{false}}, "two reuses": {false, []bool{false, false}}, "supplied result": {true, []bool{false}},
+		"read before": {false, []bool{true, false}}, "read afterwards": {false, []bool{false, true}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var f durableRun
+			var paid command.Leased
+			if x.supplied {
+				f, paid = newDunningRun(t, invoicePayment("pay"))
+				f.resolves(paid.Task.String(), command.ResolveHappened)
+				f.makes(invoicePayment("pay"))
+				f.resolves("pay", command.ResolveResult)
+			} else {
+				f = newDurableRun(t)
+				paid = f.runs(invoicePayment("pay"))
+				f.complete(paid, `{}`)
 			}
-			f, paid := newDunningRun(t, payment("pay"))
-			want := fmt.Sprint(paid.Key)
-			for i, ref := range calls {
-				if f.makes(payment(ref)); i == 0 {
-					f.resolves(ref, command.ResolveResult)
-				}
-				f.reports(command.AdvanceFunction{Drops: []string{ref}})
-			}
-			for _, c := range f.execution(f.id).Uncertain.Newest {
-				if c.Key != want {
-					t.Errorf("%s is listed with the key %s, want %s", c.Ref, c.Key, want)
+			f.reports(command.AdvanceFunction{Drops: []string{"pay"}})
+			for i, reads := range x.reads {
+				ref := fmt.Sprint("pay__", i+2)
+				if f.makes(invoicePayment(ref)); !reads {
+					f.reports(command.AdvanceFunction{Drops: []string{ref}})
 				}
 			}
 			f.ends(command.ThenContinue)
-			f.makes(payment("pay"))
-			f.wantEmptyQueue("pay")
-			f.resolves("pay", command.ResolveResult)
-			f.ends(command.ThenFail)
-			if undo := f.mustPoll("undo"); undo.CompensatedKey != want {
-				t.Errorf("got a refund of %s, want %s", undo.CompensatedKey, want)
+			f.makes(invoicePayment("pay"))
+			f.mustPoll("pay")
+			if !slices.Contains(x.reads, true) {
+				f.wantUnknownKeys(fmt.Sprint(paid.Key))
+				r := f.wantRemedy(explain.WhyUnknownOutcome, false, command.ResolveHappened, command.ResolveNotHappened)
+				if !strings.Contains(r.Text, "may have repeated") {
+					t.Errorf("got %q, want a warning of the repeat", r.Text)
+				}
+				f.resolves(r.Remedy.CallID.String(), command.ResolveHappened)
 			}
+			f.wantUnknownKeys()
 		})
+	}
+}
+
+func invoicePayment(ref string) command.Call {
+	c := refundedStep("pay")
+	c.Ref, c.Key = ref, "invoice"
+	return c
+}
+
+// wantUnknownKeys checks the idempotency keys and the count of the calls with an unknown outcome.
+func (f durableRun) wantUnknownKeys(want ...string) {
+	f.t.Helper()
+	var got []string
+	u := f.execution(f.id).Uncertain
+	for _, c := range u.Newest {
+		got = append(got, c.Key)
+	}
+	if !slices.Equal(got, want) || int(u.UnknownOutcomes) != len(want) {
+		f.t.Errorf("got %d unknown outcomes with the keys %q, want %q", u.UnknownOutcomes, got, want)
 	}
 }
 

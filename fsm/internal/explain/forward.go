@@ -134,8 +134,12 @@ func (x *Explainer) ForwardNotes(e *state.Execution) {
 	}
 	for _, c := range function.UnknownOutcomes(e) {
 		if m := x.verdictRemedy(e, c); len(m.Actions) > 0 {
+			warning := ""
+			if function.MayBeRepeated(e, c.ID) {
+				warning = "A later round may have repeated that work with a new idempotency key. "
+			}
 			x.add(Reason{Kind: WhyUnknownOutcome, Count: 1, Names: []string{c.Ref}, Remedy: m}.
-				saying("The code has not learned the outcome of ", command.Quote(c.Ref), ". ", m.verdictAdvice()))
+				saying("The code has not learned the outcome of ", command.Quote(c.Ref), ". ", warning, m.verdictAdvice()))
 		}
 	}
 }

@@ -114,8 +114,7 @@ func FollowsUnansweredAttempt(s *state.State, e *state.Execution, t *state.Task)
 func hasUnseenEffect(s *state.State, e *state.Execution, f *state.Fragment, t *state.Task) bool {
 	d := DispatchFacts(s, e, t)
 	if f.Call.Kind != def.CallChild {
-		reused := f.Call.Reused && e.ForwardOnly() && s.Since(UnreadResultsKeepTheirKeys) // Its result has unlisted the call that ran.
-		return command.IsStepKind(f.Call.Kind) && (d.Started || reused) && !d.Pure
+		return command.IsStepKind(f.Call.Kind) && d.Started && !d.Pure
 	}
 	if f.Call.Options().Forward.ChildUnfinished {
 		return true

@@ -57,6 +57,9 @@ func dropEffect(s *state.State, r *state.Run, t *state.Task) (staysOpen bool) {
 	r.E.Function.DroppedEffects = r.E.Function.DroppedEffects || f.Call.Branch.Known
 	if t.Status == types.TaskStatusCompleted {
 		s.Fragments.Mut(f).Call.Discarded = true
+		if f.Call.Reused && r.E.ForwardOnly() && s.Since(flow.UnreadResultsKeepTheirKeys) {
+			changeRound(r.E, func(x *state.ForwardRound) { x.DiscardedReuse = true })
+		}
 	}
 	staysOpen = t.Open() && (t.LeasedToWorker() || f.Call.Detached() && !t.IsInactive() || flow.CancelChild(s, t, droppedReason))
 	if staysOpen {

@@ -53,8 +53,27 @@ func closeForwardRound(s *state.State, e *state.Execution) *command.Rejection {
 			earlier = slices.Delete(earlier, oldest, oldest+1)
 		}
 	}
+	if RoundOf(e).DiscardedReuse {
+		listUnreadReuses(s, e)
+	}
 	e.Function.Forward = &state.ForwardRound{Called: true, Earlier: earlier}
 	return nil
+}
+
+// listUnreadReuses warns of each step key whose result the code has never read, although a later call has reused it and so
+// cleared its unknown outcome. A repeat is not parked, because release 0.6.0 runs it, and it may be intended.
+func listUnreadReuses(s *state.State, e *state.Execution) {
+	s.Spend(int(e.NextSeq) / effects.RowsPerUnit)
+	for f := range callsOf(s, e) {
+		if !f.Call.Reused || !f.Call.Discarded || !isGuarded(&f.Call) || flow.SettledByOtherCall(s, e, f) {
+			continue
+		}
+		c := flow.UncertainCall(s, s.NewestAttempt(e, f), state.UnknownOutcome)
+		isListed := func(other state.UncertainCall) bool { return other.Kind == c.Kind && other.Key == c.Key }
+		if !slices.ContainsFunc(e.UncertainCalls().Newest, isListed) {
+			flow.ListUncertain(s, e, c)
+		}
+	}
 }
 
 // mayHaveUnlearnedCalls spares an ordinary round the scan of its calls.
@@ -134,6 +153,11 @@ func RepeatedCall(s *state.State, e *state.Execution, t *state.Task) (call state
 		}
 	}
 	return call, found
+}
+
+// MayBeRepeated reports whether a listed call belongs to an earlier round, and would not park a repeat.
+func MayBeRepeated(e *state.Execution, id uint32) bool {
+	return id < e.Linked().ContinuedBelow && !slices.ContainsFunc(RoundOf(e).Earlier, func(c state.EarlierCall) bool { return c.Call.ID == id })
 }
 
 // parksRepeat adds the first attempt of a call as parked if it repeats a call of an earlier round, and reports whether it did.

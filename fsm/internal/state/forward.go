@@ -27,6 +27,8 @@ type ForwardRound struct {
 	HasTimedCallback bool
 	// AcceptsLoss means that an operator lets code run that would drop a field of this round's input.
 	AcceptsLoss bool
+	// DiscardedReuse means that the code has dropped a call that had reused the result of its step key.
+	DiscardedReuse bool
 }
 
 func (x *ForwardRound) fields(f *store.Codec) {
@@ -40,6 +42,7 @@ func (x *ForwardRound) fields(f *store.Codec) {
 	store.Each(f, 8, &x.EarlierErrors, store.Num)
 	f.Flag(9, &x.HasTimedCallback)
 	f.Flag(10, &x.AcceptsLoss)
+	f.Flag(11, &x.DiscardedReuse)
 }
 
 // EarlierCall is a call of an earlier round whose outcome the code has not learned. Call.Outcome is the operator's

@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import subprocess
+import threading
 import time
 from dataclasses import dataclass
 from datetime import timedelta
@@ -353,3 +354,35 @@ def test_the_check_accepts_a_removed_call_that_no_call_follows(client):
     with pawl.Worker(*release(False), client=client):
         run.signal("go")
         assert outcome(run) == "COMPLETED"
+
+
+def test_the_next_round_pays_after_a_keyed_payment_has_lost_two_races(client):
+    months, started, interrupted = [], threading.Event(), threading.Event()
+
+    @pawl.step
+    def pay(month: int) -> None:
+        months.append(month)
+        started.set()
+        interrupted.wait(30)
+
+    @pawl.durable
+    def subscription(month: int) -> None:
+        if month == 2:
+            return pay.options(key="fee")(month)
+        for _ in range(2):
+            pawl.race(lambda: pawl.wait_for("stop"), lambda: pay.options(key="fee")(month))
+            pawl.wait_for("resume")
+        pawl.continue_with(2)
+
+    with pawl.Worker(subscription, pay, client=client):
+        run = client.start(subscription, 1)
+        assert started.wait(30)
+        run.signal("stop")
+        run.signal("stop")
+        eventually(lambda: any("resume" in task.ref for task in run.tasks()))
+        interrupted.set()
+        eventually(lambda: any(task.ref == "pay" and task.status == "COMPLETED" for task in run.tasks()))
+        run.signal("resume")
+        run.signal("resume")
+        run.result(timeout=15)
+    assert months == [1, 2]
